@@ -16,7 +16,7 @@ Exit codes:
   0  Done. For status and check: no problems. For up, run and console: stopped by Ctrl-C.
   1  status, check: there are problems. send: the item was refused or failed.
      explain: the item is no longer known. redrive: a queue is full or did not answer.
-     items: a pod did not answer.
+     items, lift-holds: a pod did not answer.
      up, run: something could not be stopped properly. ring: a member is not in sync,
      or the change was refused or is not complete.
   2  Nothing was done: the input is wrong, nothing runs there, the cluster does not

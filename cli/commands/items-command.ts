@@ -13,7 +13,7 @@ import { formatSection, itemStates, oneLine } from "../inspect/index.ts";
 import { printable } from "../printable.ts";
 import { addTargetOptions, takeTarget } from "../target.ts";
 
-interface ItemsFlags extends ClusterFlags, Omit<ItemFilter, "demand" | "search"> {
+interface ItemsFlags extends ClusterFlags, Omit<ItemFilter, "demand"> {
   readonly limit: number;
   readonly json?: true;
 }
@@ -38,6 +38,7 @@ export function itemsCommand(program: Command, { host, onDone }: CommandContext)
     .option("--key <key>", "only items with this key, of any kind")
     .option("--code <code>", "only items whose last failure has this code")
     .option("--worker <pod>", "only items with an attempt at this worker")
+    .option("--search <text>", "only items with this key, end of a ticket, or text in their error")
     .option(
       "--limit <count>",
       `most items to list, up to ${maxItems}`,
@@ -48,8 +49,8 @@ export function itemsCommand(program: Command, { host, onDone }: CommandContext)
   addTargetOptions(command).action(async (given: string[], flags: ItemsFlags) => {
     const hasDemand = given.length > (flags.namespace === undefined ? 1 : 0);
     const { target, args } = takeTarget(command, given, hasDemand ? ["DEMAND"] : []);
-    const { state, key, code, worker, limit } = flags;
-    const filter = { demand: args[0], state, key, code, worker };
+    const { state, key, code, worker, search, limit } = flags;
+    const filter = { demand: args[0], state, key, code, worker, search };
     const exitStatus = await reportingErrors(async () => {
       const source = await openSource(target, host);
       const listed = await findQueues(source, filter.demand)
@@ -91,10 +92,22 @@ function format({ items, hasMore, problems }: ListedItems, nowMs: number): strin
       String(item.attemptCount),
       item.worker ?? "-",
       item.idempotencyKey ?? item.orderingKey ?? item.uniqueKey ?? item.fairnessKey ?? "-",
+      item.preview ?? "-",
       [item.code, item.message].filter(Boolean).join(": "),
     ].map(oneLine),
   );
-  const head = ["TICKET", "DEMAND", "POD", "STATE", "AGE", "ATTEMPTS", "WORKER", "KEY", "ERROR"];
+  const head = [
+    "TICKET",
+    "DEMAND",
+    "POD",
+    "STATE",
+    "AGE",
+    "ATTEMPTS",
+    "WORKER",
+    "KEY",
+    "REQUEST",
+    "ERROR",
+  ];
   const count = `${items.length} ${items.length === 1 ? "item" : "items"}`;
   const title = hasMore ? `the newest ${count}. Raise --limit to see more` : count;
   const table = rows.length === 0 ? [title] : formatSection(title, [head, ...rows]);

@@ -1,10 +1,14 @@
-/** The commands `status`, `send`, `explain`, `redrive` and `sessions`. */
-import type { Command } from "commander";
+/** The commands `status`, `send`, `explain`, `redrive`, `lift-holds` and `sessions`. */
+import { type Command, Option } from "commander";
 import { clusterSections } from "../cluster/index.ts";
+import { changeTickets } from "../console/item-changes.ts";
+import { demandOfTicket } from "../console/item-views.ts";
+import { openSource } from "../console/source.ts";
 import {
   endSessions,
   explainItem,
   explainSession,
+  liftHolds,
   listSessions,
   searchSessions,
   maxRedrive,
@@ -46,6 +50,8 @@ interface SendFlags {
 }
 
 interface RedriveFlags extends JsonFlag {
+  readonly state?: "dead" | "delayed";
+  readonly all?: true;
   readonly code?: string;
   readonly olderThan?: string;
   readonly limit: number;
@@ -65,6 +71,7 @@ export function workCommands(program: Command, context: CommandContext): void {
   sendCommand(program, context);
   explainCommand(program, context);
   redriveCommand(program, context);
+  liftHoldsCommand(program, context);
   sessionsCommand(program, context);
 }
 
@@ -170,13 +177,18 @@ function explainCommand(program: Command, { host, onDone }: CommandContext): voi
 }
 
 function redriveCommand(program: Command, { host, onDone }: CommandContext): void {
+  const stateHelp = "delayed: the items that wait for a retry (default: dead)";
   const command = program
     .command("redrive")
-    .description("Try dead items of a Demand again, the oldest first.")
-    .usage("[options] FOLDER DEMAND | -n NAMESPACE DEMAND")
-    .argument("[words...]", "the folder, and the name of the Demand")
-    .option("--code <code>", "only items whose outcome has this code")
-    .option("--older-than <duration>", "only items that have been dead for this long, such as 1h")
+    .description(
+      "Try dead items again, or run those now that wait for a retry. The oldest go first.",
+    )
+    .usage("[options] FOLDER DEMAND|TICKET | -n NAMESPACE DEMAND|TICKET")
+    .argument("[words...]", "the folder, and the name of the Demand or the ticket of one item")
+    .addOption(new Option("--state <state>", stateHelp).choices(["dead", "delayed"]))
+    .option("--code <code>", "only items whose last error has this code")
+    .option("--older-than <duration>", "only items that failed this long ago, such as 1h")
+    .addOption(new Option("--all", "all items that match").conflicts("limit"))
     .option(
       "--limit <count>",
       `most items to try again, up to ${String(maxRedrive)}. 0 only counts them`,
@@ -187,17 +199,50 @@ function redriveCommand(program: Command, { host, onDone }: CommandContext): voi
   addTargetOptions(command).action(async (given: string[], flags: RedriveFlags) => {
     const { target, args } = takeTarget(command, given, ["DEMAND"]);
     const [demand = ""] = args;
-    const { code, olderThan, limit } = flags;
-    const exitStatus = await reportingErrors(() =>
+    const { state, code, olderThan, all } = flags;
+    const request = { demand, state, code, olderThan, limit: all ? Infinity : flags.limit };
+    const exitStatus = await reportingErrors(async () => {
+      const isTicket = demandOfTicket(demand) !== undefined;
+      if (isTicket && ((state ?? code ?? olderThan) !== undefined || flags.limit === 0)) {
+        command.error("error: a ticket names one item. Leave out the options that choose items");
+      }
+      const { body, text, good } = await (isTicket
+        ? redriveTicket(target, host, demand)
+        : withEndpoints({ target, demand }, host, (endpoints) => redriveItems(endpoints, request)));
+      return printResult(flags.json === true ? formatJson(body) : text, good);
+    });
+    onDone(exitStatus);
+  });
+}
+
+async function redriveTicket(target: Target, host: HostEnvironment, ticket: string) {
+  const source = await openSource(target, host);
+  const changing = changeTickets(source, { action: "redrive", tickets: [ticket] });
+  const { changed, problems } = await changing.finally(() => source.close());
+  const text = `${[`redriven ${changed} of 1 item`, ...problems].join("\n")}\n`;
+  return { body: { redriven: changed, left: 1 - changed, problems }, text, good: changed === 1 };
+}
+
+function liftHoldsCommand(program: Command, { host, onDone }: CommandContext): void {
+  const command = program
+    .command("lift-holds")
+    .description("End the holds that workers have put on the fairness keys of a Demand.")
+    .usage("[options] FOLDER DEMAND | -n NAMESPACE DEMAND")
+    .argument("[words...]", "the folder, and the name of the Demand")
+    .option("--key <key>", 'only this fairness key. "" means the items without one')
+    .option("--json", "print the count as one JSON object");
+  addTargetOptions(command).action(async (given: string[], flags: JsonFlag & { key?: string }) => {
+    const { target, args } = takeTarget(command, given, ["DEMAND"]);
+    const [demand = ""] = args;
+    const code = await reportingErrors(() =>
       withEndpoints({ target, demand }, host, async (endpoints) => {
-        const result = await redriveItems(endpoints, { demand, code, olderThan, limit });
-        return printResult(
-          flags.json === true ? formatJson(result.body) : result.text,
-          result.good,
-        );
+        const body = await liftHolds(endpoints, { demand, fairnessKey: flags.key });
+        const title = `lifted ${body.lifted} ${body.lifted === 1 ? "hold" : "holds"} of ${demand}`;
+        const text = `${[title, ...body.problems].join("\n")}\n`;
+        return printResult(flags.json ? formatJson(body) : text, body.problems.length === 0);
       }),
     );
-    onDone(exitStatus);
+    onDone(code);
   });
 }
 

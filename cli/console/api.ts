@@ -34,6 +34,10 @@ export interface Changes {
     /** The count that the person has agreed to. No more items are touched. */
     readonly limit: number;
   };
+  /** Runs all items that wait for a retry, or all with this code. */
+  readonly "run-retries": { readonly demand: string; readonly code?: string };
+  /** Without `fairnessKey`, it ends all holds. The items without a key share the empty one. */
+  readonly "lift-holds": { readonly demand: string; readonly fairnessKey?: string };
   /** Without `handle`, it ends all sessions that match. */
   readonly "end-sessions": SessionFilter & { readonly handle?: string };
 }
@@ -102,6 +106,8 @@ export interface DemandRow extends DemandNumbers {
   readonly failedPerSecond: number | null;
   readonly workers: number | null;
   readonly desiredWorkers: number;
+  /** The items that wait for a retry. Only set while the Demand has ATTEMPTS_FAILING. */
+  readonly retrying?: number;
   /** Finished attempts in each of the last steps, the oldest first. At most 30. */
   readonly trend: readonly (number | null)[];
 }
@@ -117,6 +123,8 @@ export interface DemandDetail extends Coverage {
   readonly history: readonly HistoryPoint[];
   /** Dead items by code, the most frequent first. */
   readonly failures: readonly FailureGroup[];
+  /** The same for the items that wait for a retry. */
+  readonly retries: readonly FailureGroup[];
   /** The waiting items that limits or held keys stop now, and the names of those limits. */
   readonly limited?: { readonly items: number; readonly by: readonly string[] };
   readonly schedules: readonly ScheduleRow[];
@@ -134,6 +142,7 @@ export interface HistoryPoint {
   readonly isPartial: boolean;
   readonly waiting: number | null;
   readonly running: number | null;
+  readonly delayed: number | null;
   readonly addedPerSecond: number | null;
   readonly donePerSecond: number | null;
   readonly failedPerSecond: number | null;
@@ -210,7 +219,7 @@ export interface ItemFilter {
   readonly code?: string;
   /** A worker that has run one of the item's attempts. */
   readonly worker?: string;
-  /** A key or an error code. */
+  /** A key, the name of a Demand, the end of a ticket, or a part of an error. */
   readonly search?: string;
 }
 
@@ -219,6 +228,10 @@ export interface ItemList extends Coverage {
   readonly items: readonly ItemRow[];
   /** The cursor of the next page. */
   readonly next?: string;
+  /** The items in each state, of the chosen Demand or of all. Absent with any other filter. */
+  readonly counts?: Readonly<Record<ItemState, number | null>>;
+  /** The names that the filters offer. */
+  readonly choices: Readonly<Record<"demand" | "worker", readonly string[]>>;
 }
 
 export interface ItemRow {
@@ -233,7 +246,7 @@ export interface ItemRow {
   readonly attemptCount: number;
   readonly idempotencyKey?: string;
   readonly orderingKey?: string;
-  /** An item that is done, cancelled or expired no longer has these two. */
+  /** A finished item loses these two and `preview` when its queue needs the memory. */
   readonly fairnessKey?: string;
   readonly uniqueKey?: string;
   /** The worker of the last attempt. */
@@ -241,6 +254,9 @@ export interface ItemRow {
   /** The code and the message of the last failure. */
   readonly code?: string;
   readonly message?: string;
+  readonly waitsForRetry?: boolean;
+  /** The start of the request. Only a list has it. */
+  readonly preview?: string;
 }
 
 export interface ItemDetail extends Coverage {

@@ -62,6 +62,7 @@ export function demandRow(demand: SourceDemand, queues: readonly PodQueue[]): De
     ...mergeRecent(demand.replication?.state === "noPrimary" ? [] : queues),
     workers: workers[demand.numbers],
     desiredWorkers: demand.desiredProviders,
+    retrying: demand.failing?.retrying,
   };
 }
 

@@ -41,6 +41,7 @@ export async function readDemand(source: ConsoleSource, name: string): Promise<D
     problems: namedProblems(status).filter(concerns),
     history: mergeHistory(activity, coverage.silent.length),
     failures: mergeFailures(activity),
+    retries: mergeFailures(activity, "retries"),
     limited: demand.limited,
     schedules: demand.schedules ?? [],
     replication: replication && {

@@ -1,30 +1,29 @@
-/** The pages Items and Item, and the changes of items. `spillway items` uses the same list. */
+/** The pages Items and Item. `spillway items` uses the same list. */
 import { TicketSchema } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import { readMessage } from "../../runtime/pure/read-message.ts";
 import {
-  changeItems,
   explainItem,
   fetchItems,
   fetchPayloads,
   InspectError,
-  redriveItems,
-  sentence,
   withNames,
+  withQueue,
 } from "../inspect/index.ts";
 import type {
-  ChangeResult,
-  Changes,
   Coverage,
   ItemDetail,
   ItemFilter,
+  ItemList,
   ItemRow,
+  ItemState,
   Payloads,
 } from "./api.ts";
-import { podNamer } from "./demand-rows.ts";
+import { podNamer, queuesByDemand } from "./demand-rows.ts";
+import { sumOf } from "./merge-activity.ts";
 import { type ListPosition, mergeItems } from "./merge-items.ts";
 import { payloadText } from "./payload-text.ts";
 import { findQueues, type Queues, queryQueues } from "./query-queues.ts";
-import type { ConsoleSource } from "./source.ts";
+import type { ConsoleSource, SourceStatus } from "./source.ts";
 
 export interface ItemPage extends Coverage {
   readonly items: readonly ItemRow[];
@@ -66,6 +65,24 @@ export async function readItems(
   return { ...coverage, items: rows, next };
 }
 
+/** The numbers on the tabs, and the entries of the menus. No pod is asked for them. */
+export function listControls(
+  { demands, sidecars }: SourceStatus,
+  { demand, key, code, worker, search }: ItemFilter,
+): Pick<ItemList, "counts" | "choices"> {
+  const workers = sidecars.filter(({ report }) => report.ok && report.capabilities.length > 0);
+  const choices = { demand: demands.map((it) => it.name), worker: workers.map((it) => it.name) };
+  if ((key ?? code ?? worker ?? search) !== undefined) return { choices };
+  const queues = queuesByDemand(sidecars);
+  const known = demands
+    .filter(({ name, numbers }) => name === (demand ?? name) && numbers === "live")
+    .flatMap(({ name }) => withQueue(queues.get(name) ?? []));
+  const count = (state: ItemState) => sumOf(known, ({ counts }) => counts[state]);
+  const open = { ready: count("ready"), delayed: count("delayed"), leased: count("leased") };
+  const ended = { done: count("done"), cancelled: count("cancelled"), expired: count("expired") };
+  return { choices, counts: { ...open, ...ended, dead: count("dead") } };
+}
+
 /** The Demand that a ticket names, or undefined if the text is not a ticket. */
 export function demandOfTicket(text: string): string | undefined {
   if (!/^[-\w]{1,256}$/.test(text)) return undefined;
@@ -102,7 +119,9 @@ export async function readItem(source: ConsoleSource, ticket: string): Promise<I
   const queues = await queuesOfTicket(source, ticket);
   const { item, ...found } = await explain(queues, ticket);
   const coverage = { readAtMs: Date.now(), silent: queues.status.silent };
-  return { ...coverage, ticket, ...found, item: item && { ...item, pod: found.pod } };
+  // The item's page gets the request only after a click.
+  const shown = item && { ...item, pod: found.pod, preview: undefined };
+  return { ...coverage, ticket, ...found, item: shown };
 }
 
 export async function readPayloads(source: ConsoleSource, ticket: string): Promise<Payloads> {
@@ -116,56 +135,4 @@ export async function readPayloads(source: ConsoleSource, ticket: string): Promi
   }
   const { request, result } = fetched.value;
   return { request: request && payloadText(request), result: result && payloadText(result) };
-}
-
-/** Every pod of the items' Demands gets all tickets, because a ticket does not name the primary. */
-export async function changeTickets(
-  source: ConsoleSource,
-  { action, tickets }: Changes["change-items"],
-): Promise<ChangeResult> {
-  const { status, ...all } = await findQueues(source);
-  const demands = new Set(tickets.map(demandOfTicket));
-  const pods = new Set(status.demands.flatMap((it) => (demands.has(it.name) ? it.pods : [])));
-  const asked = {
-    endpoints: all.endpoints.filter(({ name }) => pods.has(name)),
-    silent: all.silent.filter(({ pod }) => pods.has(pod)),
-  };
-  const unique = [...new Set(tickets)];
-  const { responses, silent } = await queryQueues(asked, (it) => changeItems(it, action, unique));
-  const changed = new Set(responses.flatMap((it) => it.changed));
-  const refusals = new Map(
-    responses.flatMap(({ refused }) => refused.map((it) => [it.ticket, it.detail] as const)),
-  );
-  const unanswered = silent.map(({ pod, reason }) => `${pod} (${reason})`).join(", ");
-  const reasonOf = (ticket: string): string => {
-    const detail = refusals.get(ticket);
-    if (detail !== undefined) return `not changed. ${detail}`;
-    if (silent.length === 0) return "not changed, because no queue has them any more.";
-    return `may or may not have been changed. There is no response from ${unanswered}.`;
-  };
-  const others = unique.filter((ticket) => !changed.has(ticket));
-  const problems = [...Map.groupBy(others, reasonOf)].map(
-    ([reason, { length }]) => `${length} of the items: ${reason}`,
-  );
-  return { changed: changed.size, problems };
-}
-
-export async function redriveCode(
-  source: ConsoleSource,
-  request: Changes["redrive-code"],
-): Promise<ChangeResult> {
-  const { endpoints, silent } = await findQueues(source, request.demand);
-  const { body } = await redriveItems(endpoints, { ...request, olderThan: undefined });
-  const { redriven, left, problems } = body;
-  const why =
-    redriven < request.limit ? "because the queue is full" : "beyond the count that you agreed to";
-  return {
-    changed: redriven,
-    problems: [
-      ...(left === 0 ? [] : [`Still dead with this code, ${why}: ${left}.`]),
-      ...[...silent.map(({ pod, reason }) => `${pod}: ${reason}`), ...problems].map(
-        (text) => `Items may be left at ${sentence(text)}`,
-      ),
-    ],
-  };
 }

@@ -74,6 +74,7 @@ export function mergeHistory(pods: readonly ReportedActivity[], silentCount = 0)
       isPartial: steps.length < pods.length + silentCount,
       waiting: sumOf(steps, (step) => step.waiting),
       running: sumOf(steps, (step) => step.running),
+      delayed: sumOf(steps, (step) => step.delayed),
       addedPerSecond: perSecond((step) => step.added),
       donePerSecond: perSecond((step) => step.done),
       failedPerSecond: perSecond((step) => step.failed),
@@ -106,8 +107,11 @@ function quantileMs(
   return lowerMs;
 }
 
-export function mergeFailures(pods: readonly ReportedActivity[]): FailureGroup[] {
-  const all = pods.flatMap(({ queues }) => queues.flatMap(({ failures }) => failures));
+export function mergeFailures(
+  pods: readonly ReportedActivity[],
+  kind: "failures" | "retries" = "failures",
+): FailureGroup[] {
+  const all = pods.flatMap(({ queues }) => queues.flatMap((queue) => queue[kind]));
   return [...Map.groupBy(all, ({ code }) => code)]
     .map(([code, groups]) => ({
       code,

@@ -6,14 +6,8 @@ import type { HostEnvironment } from "../host-environment.ts";
 import { InspectError, itemStates } from "../inspect/index.ts";
 import type { Target } from "../target.ts";
 import { readDemand, readOverview, readWorkers } from "./demand-views.ts";
-import {
-  changeTickets,
-  demandOfTicket,
-  readItem,
-  readItems,
-  readPayloads,
-  redriveCode,
-} from "./item-views.ts";
+import { changeTickets, liftDemandHolds, redriveCode, runRetries } from "./item-changes.ts";
+import { demandOfTicket, listControls, readItem, readItems, readPayloads } from "./item-views.ts";
 import { type ListPosition, listStart } from "./merge-items.ts";
 import { findQueues } from "./query-queues.ts";
 import { type ConsoleServer, type Route, type Routes, startServer } from "./server.ts";
@@ -88,6 +82,12 @@ function changeRoutes(source: ConsoleSource): Routes["changes"] {
     "redrive-code": route(z.object({ demand: text, code: text, limit: z.int().min(1) }), (change) =>
       redriveCode(source, change),
     ),
+    "run-retries": route(z.object({ demand: text, code: text.optional() }), (change) =>
+      runRetries(source, change),
+    ),
+    "lift-holds": route(z.object({ demand: text, fairnessKey: z.string().optional() }), (change) =>
+      liftDemandHolds(source, change),
+    ),
     "end-sessions": route(sessionFilter.and(z.object({ handle })), (change) =>
       revokeSessions(source, change, change.handle ?? "all"),
     ),
@@ -106,7 +106,8 @@ function itemsRoute(source: ConsoleSource): Routes["reads"]["items"] {
       throw new InspectError("ARGUMENT_INVALID", "this page has expired", "Go to the first page.");
     }
     const queues = await findQueues(source, filter.demand);
-    const { next, ...page } = await readItems(queues, filter, from, pageItems);
+    const { next, ...listed } = await readItems(queues, filter, from, pageItems);
+    const page = { ...listed, ...listControls(queues.status, filter) };
     if (next === undefined) return page;
     const name = randomUUID();
     positions.set(name, next);

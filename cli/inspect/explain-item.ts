@@ -93,7 +93,7 @@ export async function explainItem(
     ...(await fetchDetails(owner, ticket, pods)),
   };
   const { pod, item, withheld } = found;
-  const body = { ...explained, pod, attempts: item?.attempts, withheld };
+  const body = { ...explained, pod, attempts: item?.attempts, ...inputOf(item), withheld };
   return { found, body, text: formatFound(ticket, found), good: true };
 }
 
@@ -121,12 +121,18 @@ async function fetchDetails(
   return { item: { ...named(fetched.value), attempts: fetched.value.attempts.map(named) } };
 }
 
+function inputOf(item: ReportedItemDetail | undefined): Record<string, string | undefined> {
+  const { idempotencyKey, orderingKey, fairnessKey, uniqueKey, preview: request } = item ?? {};
+  return { idempotencyKey, orderingKey, fairnessKey, uniqueKey, request };
+}
+
 function formatFound(ticket: string, { state, pod, reasons, item, withheld }: FoundItem): string {
   const attempts = item?.attempts.flatMap(formatAttempt) ?? [];
   const lines = [
     `${ticket} is ${state}, in the queue of ${pod}`,
     ...reasons.map(({ text }) => `  ${text}`),
     ...(attempts.length === 0 ? [] : ["attempts", ...attempts]),
+    ...Object.entries(inputOf(item)).flatMap(([name, text]) => (text ? `${name}  ${text}` : [])),
     ...(withheld === undefined ? [] : [withheld]),
   ];
   return `${lines.map(oneLine).join("\n")}\n`;

@@ -48,6 +48,7 @@ export {
   type ReportedStep,
 } from "./queue-reports.ts";
 export {
+  liftHolds,
   maxRedrive,
   type RedriveResult,
   redriveItems,

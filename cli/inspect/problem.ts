@@ -11,6 +11,8 @@ export const problemCodes = [
   "PROVIDERS_MISSING",
   /** New items were refused in the last minutes because a queue was full. */
   "QUEUE_FULL",
+  /** Attempts keep failing, or items wait for retries. The sentence has the most common error. */
+  "ATTEMPTS_FAILING",
   /** Items were given up in the last minutes: a worker rejected them, or all attempts failed. */
   "ITEMS_DEAD",
   /** Dead items were deleted in the last minutes, because too many are kept. */

@@ -19,20 +19,27 @@ const step = z.object({
   done: z.number(),
   /** Failed attempts. */
   failed: z.number(),
-  /** Ready items and leased items at the end of the step. */
+  /** Ready, leased and delayed items at the end of the step. */
   waiting: z.number(),
   running: z.number(),
+  delayed: z.number(),
   /** Histograms: a count for each of `bucketsMs`, and one for all above. Empty without samples. */
   waited: z.array(z.number()),
   ran: z.array(z.number()),
 });
+
+const failureGroups = z.array(
+  z.object({ code: z.string(), count: z.number(), lastAtMs: z.number() }),
+);
 
 const queueActivity = z.object({
   demand: z.string(),
   /** Without gaps, the oldest first. The last one is still running. */
   steps: z.array(step),
   /** Dead items by code, the most frequent first. At most 100. */
-  failures: z.array(z.object({ code: z.string(), count: z.number(), lastAtMs: z.number() })),
+  failures: failureGroups,
+  /** The same for the items that wait for a retry. */
+  retries: failureGroups,
   /** Finished attempts since the queue started, the most failures first. At most 100. */
   workers: z.array(
     z.object({
@@ -73,7 +80,7 @@ const item = z.object({
   attemptCount: z.number(),
   idempotencyKey: z.string().optional(),
   orderingKey: z.string().optional(),
-  /** An item that is done, cancelled or expired no longer has these two. */
+  /** A finished item loses these two and `preview` when its queue needs the memory. */
   fairnessKey: z.string().optional(),
   uniqueKey: z.string().optional(),
   /** The worker of the last attempt. */
@@ -81,6 +88,9 @@ const item = z.object({
   /** The last failure. A done item has none. */
   code: z.string().optional(),
   message: z.string().optional(),
+  waitsForRetry: z.boolean().optional(),
+  /** The start of the request as JSON: 120 characters in a list, and otherwise the first KiB. */
+  preview: z.string().optional(),
 });
 
 const listedItem = item.extend({
@@ -117,7 +127,7 @@ const payload = z.object({
   isTruncated: z.boolean(),
 });
 
-/** A queue has the request of an open or dead item, and the result of a done one. */
+/** A queue has the request of an open or dead item, and the first KiB of any other. */
 const payloads = z.object({ request: payload.optional(), result: payload.optional() });
 
 /** A ticket whose item the sidecar does not have is in neither list. */
@@ -136,16 +146,16 @@ export type ReportedItemDetail = z.output<typeof itemDetail>;
 export type ReportedPayloads = z.output<typeof payloads>;
 export type ReportedChanges = z.output<typeof itemChanges>;
 
-/** An item is listed if it matches all given fields. Texts must be equal, not just similar. */
+/** An item is listed if it matches all given fields. */
 export interface QueueItemsQuery {
   readonly demand?: string | undefined;
   readonly state?: ReportedItem["state"] | undefined;
-  /** An idempotency key or an ordering key. */
+  /** A key of any kind. */
   readonly key?: string | undefined;
   readonly code?: string | undefined;
   /** The node id of a worker that has run one of the last attempts. */
   readonly worker?: string | undefined;
-  /** A key or a code. */
+  /** A key, the name of a Demand, the end of a ticket, or a part of an error. */
   readonly search?: string | undefined;
   /** From an earlier response. After a restart or a failover: INVALID_ARGUMENT. */
   readonly cursor?: string | undefined;

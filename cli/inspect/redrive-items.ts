@@ -1,4 +1,4 @@
-/** `spillway redrive`: retries the dead items of a Demand, in all its queues. */
+/** `spillway redrive` and `spillway lift-holds`, in all queues of a Demand. */
 import { z } from "zod";
 import { seeStatus, InspectError } from "./inspect-error.ts";
 import type { OpsResult, SidecarEndpoint } from "./sidecar-endpoint.ts";
@@ -6,7 +6,9 @@ import { parseProblem, describeFailure, throwIfBadInput } from "./sidecar-proble
 
 export interface RedriveRequest {
   readonly demand: string;
-  /** Only items whose outcome has this code. */
+  /** `delayed` selects the items that wait for a retry. @default "dead" */
+  readonly state?: "dead" | "delayed" | undefined;
+  /** Only items whose last error has this code. */
   readonly code: string | undefined;
   /** Only items older than this duration, such as `1h`. */
   readonly olderThan: string | undefined;
@@ -18,7 +20,7 @@ export interface RedriveResult {
   /** The output of `spillway redrive --json`. */
   readonly body: {
     readonly redriven: number;
-    /** The number of matching items that are still dead. */
+    /** The number of matching items that were not redriven. */
     readonly left: number;
     /** One message for each queue that could not be queried. */
     readonly problems: readonly string[];
@@ -29,12 +31,13 @@ export interface RedriveResult {
   readonly good: boolean;
 }
 
-/** The maximum number of items for one call to a sidecar, and for one command. */
+/** The maximum number of items for one call to a sidecar, and for `--limit`. */
 export const maxRedrive = 1_000;
 
 const timeoutMs = 10_000;
 
 const redriveResponse = z.object({ redriven: z.number(), left: z.number() });
+const liftResponse = z.object({ lifted: z.number() });
 
 /**
  * Redrives at one sidecar after another until the limit is reached. The remaining sidecars only
@@ -46,9 +49,9 @@ export async function redriveItems(
   endpoints: readonly SidecarEndpoint[],
   request: RedriveRequest,
 ): Promise<RedriveResult> {
-  const { demand, limit } = request;
+  const { demand, state, limit } = request;
   if (/[A-Z]/.test(demand)) {
-    const remedy = "Name the Demand, not a ticket. Choose items with --code and --older-than.";
+    const remedy = "Name a Demand, or copy the whole ticket.";
     throw new InspectError("UNKNOWN_DEMAND", `"${demand}" is not the name of a Demand`, remedy);
   }
   const problems: string[] = [];
@@ -58,15 +61,11 @@ export async function redriveItems(
     redriven += counts.redriven;
     left += counts.left;
     if (response === undefined || counts.redriven > 0) queues += 1;
-    if (response === undefined) continue;
-    const refusal = response.ok ? parseProblem(response.body) : undefined;
-    if (refusal?.code === "UNKNOWN_DEMAND") continue;
-    if (response.ok) throwIfBadInput(response.body, "the choice of items");
-    problems.push(`${endpoint.name}: ${describeFailure(response)}`);
+    if (response !== undefined) problems.push(...problemsAt(endpoint, response));
   }
   if (queues === 0) throw noQueueError(demand, problems);
-  const full = redriven < limit && left > 0;
-  const text = formatResult({ demand, redriven, left, full }, problems);
+  const full = state !== "delayed" && redriven < limit && left > 0;
+  const text = formatResult({ demand, state, redriven, left, full }, problems);
   const good = problems.length === 0 && (redriven > 0 || !full);
   return { body: { redriven, left, problems }, text, good };
 }
@@ -77,14 +76,14 @@ export async function redriveItems(
  */
 async function redriveAt(
   endpoint: SidecarEndpoint,
-  { demand, code, olderThan }: RedriveRequest,
+  { demand, state, code, olderThan }: RedriveRequest,
   limit: number,
 ): Promise<{ readonly redriven: number; readonly left: number; readonly failure?: OpsResult }> {
   const path = `/v1/demands/${encodeURIComponent(demand)}/redrive`;
   let [redriven, left] = [0, Infinity];
   for (;;) {
     const batch = Math.min(maxRedrive, limit - redriven, left);
-    const body = JSON.stringify({ code, olderThan, limit: batch });
+    const body = JSON.stringify({ state, code, olderThan, limit: batch });
     const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
     const result = response.ok ? redriveResponse.safeParse(response.body).data : undefined;
     if (result === undefined) return { redriven, left: 0, failure: response };
@@ -92,6 +91,34 @@ async function redriveAt(
     left = Math.min(result.left, left - result.redriven);
     if (result.redriven < batch || redriven >= limit || left <= 0) return { redriven, left };
   }
+}
+
+/**
+ * @param fairnessKey Empty for the items without one. If undefined, all holds end.
+ * @throws {InspectError} `INPUT_REFUSED`, `UNKNOWN_DEMAND`, `NOTHING_ANSWERS`.
+ */
+export async function liftHolds(
+  endpoints: readonly SidecarEndpoint[],
+  { demand, fairnessKey }: { readonly demand: string; readonly fairnessKey?: string | undefined },
+): Promise<{ readonly lifted: number; readonly problems: readonly string[] }> {
+  const path = `/v1/demands/${encodeURIComponent(demand)}/lift-holds`;
+  const body = JSON.stringify({ fairnessKey });
+  const [counts, problems]: [number[], string[]] = [[], []];
+  for (const endpoint of endpoints) {
+    const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
+    const result = response.ok ? liftResponse.safeParse(response.body).data : undefined;
+    if (result !== undefined) counts.push(result.lifted);
+    else problems.push(...problemsAt(endpoint, response));
+  }
+  if (counts.length === 0) throw noQueueError(demand, problems);
+  return { lifted: counts.reduce((sum, count) => sum + count), problems };
+}
+
+/** A sidecar without the Demand is no problem. @throws {InspectError} `INPUT_REFUSED`. */
+function problemsAt({ name }: SidecarEndpoint, response: OpsResult): string[] {
+  if (response.ok && parseProblem(response.body)?.code === "UNKNOWN_DEMAND") return [];
+  if (response.ok) throwIfBadInput(response.body, "the choice of items");
+  return [`${name}: ${describeFailure(response)}`];
 }
 
 function noQueueError(demand: string, [problem]: readonly string[]): InspectError {
@@ -105,15 +132,19 @@ function noQueueError(demand: string, [problem]: readonly string[]): InspectErro
 function formatResult(
   facts: {
     readonly demand: string;
+    readonly state: RedriveRequest["state"];
     readonly redriven: number;
     readonly left: number;
     readonly full: boolean;
   },
   problems: readonly string[],
 ): string {
-  const { demand, redriven, left, full } = facts;
+  const { demand, state = "dead", redriven, left, full } = facts;
   const items = redriven === 1 ? "item" : "items";
-  const lines = [`redriven ${String(redriven)} dead ${items} of ${demand}; ${String(left)} left`];
-  if (full) lines.push("The queue is full. Run the command again when it has room.");
+  const lines = [`redriven ${redriven} ${state} ${items} of ${demand}; ${left} left`];
+  const why =
+    "The queue is full, or their unique keys have newer requests. Run the command again when it " +
+    "has room. A redrive of one ticket says what stops that item.";
+  if (full) lines.push(why);
   return `${[...lines, ...problems].join("\n")}\n`;
 }

@@ -44,6 +44,8 @@ export interface DemandStatus {
   readonly progress?: ReportedProgress;
   /** The ready items that limits or held keys stop now, if there are any. */
   readonly limited?: DemandReport["limited"];
+  /** Summed over the queues whose attempts keep failing, if there are any. */
+  readonly failing?: DemandReport["failing"];
   readonly schedules?: DemandReport["schedules"];
   /** Only with `durability: Replicated`. */
   readonly replication?: ReplicationStatus;
@@ -109,6 +111,7 @@ export function workStatus(
           ...demandProblems(demand, queues, hasContractMismatch(demand.name, reports)),
           ...keyProblems(demand.name, queues.filter(isActive)),
           // The items of a removed demand cannot be redriven.
+          ...failingProblems(demand, target),
           ...deadProblems(demand.name, queues.filter(isActive), target),
         ];
       }),
@@ -149,7 +152,21 @@ function sumDemand(name: string, all: readonly DemandReport[]): DemandStatus {
         by: [...new Set(limited.flatMap(({ by }) => by))],
       },
     }),
+    ...sumFailing(queues.filter(isActive)),
     schedules: queues[0]?.schedules,
+  };
+}
+
+function sumFailing(queues: readonly DemandReport[]): Pick<DemandStatus, "failing"> {
+  const all = queues.flatMap(({ failing }) => failing ?? []);
+  const [worst] = all.sort(
+    (one, other) => other.retrying + other.failed - one.retrying - one.failed,
+  );
+  if (worst === undefined) return {};
+  const sum = (name: "retrying" | "failed" | "done") =>
+    all.reduce((total, it) => total + it[name], 0);
+  return {
+    failing: { ...worst, retrying: sum("retrying"), failed: sum("failed"), done: sum("done") },
   };
 }
 
@@ -348,6 +365,22 @@ function isSameRoute(left: Route, right: Route): boolean {
 
 /** Names and tickets come from sidecars. Only safe ones go into a command that users paste. */
 const shellSafe = /^\w[-\w.]{0,255}$/;
+
+function failingProblems({ name, failing }: DemandStatus, target: string): Problem[] {
+  if (failing === undefined) return [];
+  const { code, retrying, failed, done } = failing;
+  const facts = [
+    ...(failed > 1 ? [`${failed} of the last ${failed + done} failed`] : []),
+    ...(retrying > 0
+      ? [`${retrying} ${retrying === 1 ? "item waits" : "items wait"} for a retry`]
+      : []),
+  ];
+  const text = `Attempts of the Demand ${name} fail, most often with ${code}: ${facts.join(", and ")}`;
+  const commands =
+    `. spillway items ${target} ${name} --state delayed shows why. After you have corrected it, ` +
+    `spillway redrive ${target} ${name} --state delayed --all runs them now`;
+  return [problem("ATTEMPTS_FAILING", shellSafe.test(name) ? text + commands : text)];
+}
 
 /**
  * Reports items that died recently. One bad input kills one item, and a bad release kills all.

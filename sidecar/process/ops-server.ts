@@ -1,7 +1,7 @@
 import type { FastifyInstance } from "fastify";
 import { acceptJson, acceptPayloads } from "../http/bodies/body-parsers.ts";
 import { listCapabilitiesRoute } from "../work/api/http/capability-routes.ts";
-import { redriveItemsRoute } from "../work/api/http/dead-item-routes.ts";
+import { liftHoldsRoute, redriveItemsRoute } from "../work/api/http/dead-item-routes.ts";
 import { listDemandsRoute } from "../work/api/http/demand-routes.ts";
 import {
   closeServer,
@@ -36,7 +36,7 @@ export interface OpsComponents extends ServerComponents, BudgetContext {
 /**
  * The operations listener, for administrators and the command `spillway`. It lists peers, demands,
  * capabilities and tiers, drains the node, adds one item and waits for it, explains why an item
- * waits, redrives dead items, and shows when sessions were used and when they expire.
+ * waits, redrives items, lifts holds, and shows when sessions were used and when they expire.
  *
  * In a pod it listens on loopback, so anybody who may forward the pod's ports can call it. Under
  * `spillway up` it is a unix socket. Items and search results therefore need a token from the
@@ -76,6 +76,7 @@ export class OpsServer {
       acceptJson(items, components);
       // `spillway redrive` calls each pod itself, and adds up what they report.
       redriveItemsRoute(items, components, "pod");
+      liftHoldsRoute(items, components, "pod");
       tierRoutes(items, components);
       listIndexesRoute(items, components);
       explainSessionRoute(items, components);

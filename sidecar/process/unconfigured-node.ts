@@ -24,6 +24,7 @@ export function unconfiguredNode(health: Health): NodeService {
       cancel: refuseLater,
       redrive: refuseLater,
       deadItems: refuseLater,
+      liftHolds: refuseLater,
       subscribeOutcomes: refuse,
       acknowledge: () => undefined,
       countReader: () => undefined,

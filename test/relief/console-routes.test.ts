@@ -128,11 +128,13 @@ test("spillway items and explain print the same data, with untrusted text escape
     "1",
     "worker-0",
     "-",
+    '{"width":7}',
     escaped,
   ]);
   const explained = runCli(["explain", up.folder, ticket]).stdout;
   expect(explained).toMatch(/in the queue of web-1\n.*\nattempts\n.*worker-0 {2}failed after/);
   expect(explained).toContain(escaped);
+  expect(explained).toContain('{"width":7}');
 });
 
 test("an action reports how many items it changed, and why it skipped the others", async () => {

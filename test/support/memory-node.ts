@@ -261,6 +261,7 @@ export class MemoryNode implements NodeService, WorkService {
     return { ok: true, value: { done: taken.length, left: dead.length - taken.length } };
   }
 
+  liftHolds: WorkService["liftHolds"] = async () => ({ ok: true, value: { lifted: 0 } });
   acknowledge: WorkService["acknowledge"] = () => undefined;
   countReader: WorkService["countReader"] = () => undefined;
 

@@ -146,18 +146,23 @@ export const opsRoutes = [
   {
     method: "POST",
     path: "/v1/demands/{demand}/redrive",
-    what: "tries dead items again, in this pod only",
+    what: "tries dead items again, or runs retries now, in this pod only",
+  },
+  {
+    method: "POST",
+    path: "/v1/demands/{demand}/lift-holds",
+    what: "ends holds of fairness keys, in this pod only",
   },
   { method: "GET", path: "/v1/demands", what: "lists Demands" },
   {
     method: "GET",
     path: "/v1/queues/activity",
-    what: "counts this pod's dead items by code, and attempts by worker. With `demand` and `steps=true` also the last hour, in steps of 30 s",
+    what: "counts this pod's dead and retrying items by code, and attempts by worker. With `demand` and `steps=true` also the last hour, in steps of 30 s",
   },
   {
     method: "GET",
     path: "/v1/queues/items",
-    what: "with a token: lists this pod's items, the newest first. Filters: `demand`, `state`, `key`, `code`, `worker`, and `search` for a key or a code. A call looks at 10,000 items at most, so go on with `next.cursor` even after an empty page",
+    what: "with a token: lists this pod's items, the newest first. Filters: `demand`, `state`, `key`, `code`, `worker`, and `search` for a key, a Demand, the end of a ticket or a part of an error. A call looks at 10,000 items at most, so go on with `next.cursor` even after an empty page",
   },
   {
     method: "GET",

@@ -1,7 +1,7 @@
 /** Every change asks first and names its count. Afterwards it reports how many it has made. */
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { ChangeResult, ItemAction } from "../api.ts";
+import type { ChangeResult, Changes, ItemAction, ItemRow } from "../api.ts";
 import { change, type Result } from "./client.ts";
 import { countOf, formatNumber } from "./format.ts";
 
@@ -28,6 +28,12 @@ const itemWording = {
     consequence: "Each keeps its ticket, and gets all its attempts again.",
     past: "Queued again:",
   },
+  run: {
+    verb: "Run now",
+    question: (items: string) => `Run ${items} now?`,
+    consequence: "Each stops waiting, and keeps the attempts that it has left.",
+    past: "No longer delayed:",
+  },
   cancel: {
     verb: "Cancel",
     question: (items: string) => `Cancel ${items}?`,
@@ -43,14 +49,15 @@ const itemWording = {
 } as const;
 
 /** The texts of an action on `count` items. @param which Such as " with the code X". */
-export function describeItemAction(action: ItemAction, count: number, which = "") {
+export function describeItemAction(action: keyof typeof itemWording, count: number, which = "") {
   const { verb, question, consequence, past } = itemWording[action];
   const items = countOf(count, "item");
+  const isFinal = action === "cancel" || action === "discard";
   return {
     question: question(items + which),
     consequence,
-    verb: action === "redrive" ? `Try ${items} again` : `${verb} ${items}`,
-    isFinal: action !== "redrive",
+    verb: isFinal ? `${verb} ${items}` : question(items).slice(0, -1),
+    isFinal,
     report: (changed: number) => `${past} ${formatNumber(changed)} of ${items}.`,
   };
 }
@@ -75,27 +82,69 @@ export function ActionButton(props: {
   );
 }
 
-/** The buttons for what can be done to these items in their states. */
-export function ItemButtons(props: {
-  readonly items: readonly { readonly ticket: string; readonly state: string }[];
-  readonly onEnd: () => void;
-}) {
-  const button = (action: ItemAction, states: readonly string[]) => {
-    const tickets = props.items.filter((it) => states.includes(it.state)).map((it) => it.ticket);
-    if (tickets.length === 0) return null;
-    const run = () => change("change-items", { action, tickets });
-    const texts = describeItemAction(action, tickets.length);
-    return (
-      <ActionButton action={{ ...texts, run, onEnd: props.onEnd }}>
-        {itemWording[action].verb}
-      </ActionButton>
-    );
+/** A button that runs the items of a Demand that wait for a retry, or those with one code. */
+export function RunRetries(
+  props: Changes["run-retries"] & { readonly count: number; readonly onEnd: () => void },
+) {
+  const { demand, code, count, onEnd } = props;
+  const action = {
+    ...describeItemAction(
+      "run",
+      count,
+      code === undefined ? ` of ${demand}` : ` with the error ${code}`,
+    ),
+    consequence: "They stop waiting for their retry, and so do those that have just failed.",
+    report: (changed: number) => `${itemWording.run.past} ${countOf(changed, "item")}.`,
+    run: () => change("run-retries", { demand, code }),
+    onEnd,
   };
   return (
+    <ActionButton action={action} label={`Run these now: ${code ?? demand}`}>
+      Run these now
+    </ActionButton>
+  );
+}
+
+export function LiftHolds({
+  onEnd,
+  ...body
+}: Changes["lift-holds"] & { readonly onEnd: () => void }) {
+  const verb = body.fairnessKey === undefined ? "Lift all holds" : "Lift the hold";
+  const action = {
+    question: `${verb} of ${body.fairnessKey === undefined ? body.demand : "this fairness key"}?`,
+    consequence: "Held items start at once. A worker may hold their key again.",
+    verb,
+    isFinal: false,
+    report: (changed: number) => `Lifted: ${countOf(changed, "hold")}.`,
+    run: () => change("lift-holds", body),
+    onEnd,
+  };
+  return <ActionButton action={action}>{verb}</ActionButton>;
+}
+
+/** The buttons for what can be done to these items in their states. */
+export function ItemButtons(props: {
+  readonly items: readonly Pick<ItemRow, "ticket" | "state" | "waitsForRetry">[];
+  readonly onEnd: () => void;
+}) {
+  const { items, onEnd } = props;
+  const inStates = (...states: string[]) => items.filter((it) => states.includes(it.state));
+  const button = (kind: keyof typeof itemWording, chosen: typeof items) => {
+    const tickets = chosen.map((it) => it.ticket);
+    if (tickets.length === 0) return null;
+    const action: ItemAction = kind === "run" ? "redrive" : kind;
+    const run = () => change("change-items", { action, tickets });
+    const texts = describeItemAction(kind, tickets.length);
+    return <ActionButton action={{ ...texts, run, onEnd }}>{itemWording[kind].verb}</ActionButton>;
+  };
+  // A producer's delay is cut only for one item at a time.
+  const delayed = inStates("delayed").filter((it) => it.waitsForRetry || items.length === 1);
+  return (
     <div class="buttons">
-      {button("redrive", ["dead"])}
-      {button("discard", ["dead"])}
-      {button("cancel", ["ready", "delayed", "leased"])}
+      {button("run", delayed)}
+      {button("redrive", inStates("dead"))}
+      {button("discard", inStates("dead"))}
+      {button("cancel", inStates("ready", "delayed", "leased"))}
     </div>
   );
 }

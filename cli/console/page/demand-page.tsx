@@ -1,5 +1,5 @@
 import type { DemandDetail, FailureGroup, QueueRow } from "../api.ts";
-import { ActionButton, describeItemAction } from "./actions.tsx";
+import { ActionButton, describeItemAction, RunRetries } from "./actions.tsx";
 import { Link, paths } from "./address.tsx";
 import { Chart, type ChartSpec } from "./charts.tsx";
 import { change, useRead } from "./client.ts";
@@ -18,6 +18,7 @@ const charts: readonly ChartSpec[] = [
     quantity: counts,
     series: [
       { label: "Waiting", field: "waiting", colour: "amber" },
+      { label: "Delayed", field: "delayed", colour: "violet" },
       { label: "Running", field: "running", colour: "blue" },
     ],
   },
@@ -79,14 +80,19 @@ export function DemandPage({ name }: { readonly name: string }) {
             isLarge
             of={demandNumbers.map(({ title, cell }) => [title, cell(detail.demand)])}
           />
-          <Limited {...detail} />
+          <Limited {...detail} onChange={reading.reload} />
           <OtherProblems {...detail} />
           <Schedules {...detail} />
+          {detail.retries.length > 0 && (
+            <Section title="Items that wait for a retry, by error">
+              <Failures detail={detail} state="delayed" onChange={reading.reload} />
+            </Section>
+          )}
           <Section
             title="Dead items by error"
             aside={<Link href={paths.items({ demand: name })}>All its items</Link>}
           >
-            <Failures detail={detail} onChange={reading.reload} />
+            <Failures detail={detail} state="dead" onChange={reading.reload} />
           </Section>
           <Section title="The last hour" aside={<PartialNote {...detail} />}>
             <History {...detail} />
@@ -128,8 +134,15 @@ function OtherProblems({ problems }: DemandDetail) {
   return others.length === 0 ? null : <Problems of={others} />;
 }
 
-function Failures(props: { readonly detail: DemandDetail; readonly onChange: () => void }) {
-  const { failures, readAtMs, silent, demand: row } = props.detail;
+function Failures(props: {
+  readonly detail: DemandDetail;
+  readonly state: "dead" | "delayed";
+  readonly onChange: () => void;
+}) {
+  const { detail, state } = props;
+  const { readAtMs, silent, demand: row } = detail;
+  const [label, failures] =
+    state === "dead" ? ["Errors", detail.failures] : ["Retries", detail.retries];
   const demand = row.name;
   if (failures.length === 0) {
     return row.dead !== null && silent.length === 0 ? (
@@ -150,7 +163,7 @@ function Failures(props: { readonly detail: DemandDetail; readonly onChange: () 
     {
       title: "Error code",
       cell: ({ code }) => (
-        <Link class="code" href={paths.items({ demand, state: "dead", code })}>
+        <Link class="code" href={paths.items({ demand, state, code })}>
           {code}
         </Link>
       ),
@@ -169,14 +182,17 @@ function Failures(props: { readonly detail: DemandDetail; readonly onChange: () 
     {
       title: <span class="hidden">Action</span>,
       kind: "number",
-      cell: (group) => (
-        <ActionButton action={retry(group)} label={`Try these again: ${group.code}`}>
-          Try these again
-        </ActionButton>
-      ),
+      cell: (group) =>
+        state === "dead" ? (
+          <ActionButton action={retry(group)} label={`Try these again: ${group.code}`}>
+            Try these again
+          </ActionButton>
+        ) : (
+          <RunRetries demand={demand} {...group} onEnd={props.onChange} />
+        ),
     },
   ];
-  return <Table label="Errors" columns={columns} rows={failures} keyOf={({ code }) => code} />;
+  return <Table label={label} columns={columns} rows={failures} keyOf={({ code }) => code} />;
 }
 
 function PartialNote({ history }: DemandDetail) {

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { Attempt, ItemDetail } from "../api.ts";
-import { ItemButtons } from "./actions.tsx";
+import { ItemButtons, LiftHolds } from "./actions.tsx";
 import { Link, paths } from "./address.tsx";
 import { useRead } from "./client.ts";
 import { formatClock, formatDuration, withLocalTimes } from "./format.ts";
@@ -23,6 +23,14 @@ export function ItemPage({ ticket }: { readonly ticket: string }) {
                 <p title={code}>{withLocalTimes(text, detail.readAtMs)}</p>
               ))}
             </div>
+            {detail.item !== undefined &&
+              detail.reasons.some(({ code }) => code === "KEY_HELD") && (
+                <LiftHolds
+                  demand={detail.item.demand}
+                  fairnessKey={detail.item.fairnessKey ?? ""}
+                  onEnd={reading.reload}
+                />
+              )}
             <ItemButtons items={detail.item === undefined ? [] : [detail]} onEnd={reading.reload} />
           </div>
           {detail.item === undefined ? (
@@ -137,7 +145,7 @@ function Payloads({ ticket }: { readonly ticket: string }) {
   );
   return (
     <div class="charts">
-      {block("Request", value.request, "The queue keeps only the requests of open and dead items.")}
+      {block("Request", value.request, "It was empty, or the queue has needed its memory.")}
       {block("Result", value.result, "It has no result.")}
     </div>
   );

@@ -1,4 +1,4 @@
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import type { ItemFilter, ItemList, ItemRow, ItemState } from "../api.ts";
 import { ItemButtons } from "./actions.tsx";
 import { Link, navigate, paths, takeFields } from "./address.tsx";
@@ -6,7 +6,7 @@ import { useRead } from "./client.ts";
 import { countOf } from "./format.ts";
 import { Empty, Field, Page } from "./layout.tsx";
 import { type Column, Table } from "./table.tsx";
-import { None, State, stateWords, Time } from "./values.tsx";
+import { None, State, stateWords, Time, Value } from "./values.tsx";
 
 const states: readonly ItemState[] = [
   "ready",
@@ -23,7 +23,7 @@ const fieldLabels = {
   key: "Key",
   code: "Error code",
   worker: "Worker",
-  search: "Key or error code",
+  search: "Search",
 } as const;
 
 const pageSize = 100;
@@ -51,7 +51,7 @@ export function ItemsPage({ query }: { readonly query: URLSearchParams }) {
     <Page
       title="Items"
       reading={{ ...reading, value: list && { ...list, silent: silentInEither(list, latest) } }}
-      controls={<Filters filter={filter} />}
+      controls={<Filters filter={filter} list={latest} />}
     >
       {(shown) => (
         <>
@@ -77,14 +77,32 @@ function silentInEither(list: ItemList, latest: ItemList | undefined): ItemList[
   return [...new Map(all.map((it) => [it.pod, it])).values()];
 }
 
-function Filters({ filter }: { readonly filter: ItemFilter }) {
+function Filters({ filter, list }: { readonly filter: ItemFilter; readonly list?: ItemList }) {
+  // The menus keep their entries while the next list is loading.
+  const choices = useRef<ItemList["choices"]>({ demand: [], worker: [] });
+  choices.current = list?.choices ?? choices.current;
   const tab = (state: ItemState | undefined) => (
     <Link
       href={paths.items({ ...filter, state })}
       aria-current={state === filter.state ? "page" : undefined}
     >
-      {state === undefined ? "All" : stateWords[state]}
+      {state === undefined ? "All" : stateWords[state]}{" "}
+      {state !== undefined && list?.counts !== undefined && (
+        <Value of={list.counts[state]} isPartial={list.silent.length > 0} />
+      )}
     </Link>
+  );
+  // The address may name a worker that has gone.
+  const menu = (name: "demand" | "worker") => (
+    <Field key={name} label={fieldLabels[name]}>
+      <select key={filter[name]} name={name}>
+        {[...new Set(["", ...choices.current[name], filter[name] ?? ""])].map((it) => (
+          <option key={it} value={it} selected={it === filter[name]}>
+            {it || "All"}
+          </option>
+        ))}
+      </select>
+    </Field>
   );
   const field = (name: keyof typeof fieldLabels) => (
     <Field key={name} label={fieldLabels[name]}>
@@ -100,8 +118,8 @@ function Filters({ filter }: { readonly filter: ItemFilter }) {
         class="filters"
         onSubmit={(event) => navigate(paths.items({ ...takeFields(event), state: filter.state }))}
       >
-        {filter.search !== undefined && field("search")}
-        {(["demand", "key", "code", "worker"] as const).map(field)}
+        {(["demand", "worker"] as const).map(menu)}
+        {(["search", "key", "code"] as const).map(field)}
         <button type="submit">Filter</button>
       </form>
     </>
@@ -125,7 +143,8 @@ function NoItems({ filter, hasMore }: { readonly filter: ItemFilter; readonly ha
   }
   return (
     <Empty title="No item matches">
-      Keys, codes and names must match exactly. <Link href="/items">Show all items</Link>
+      Keys and names must match exactly. Requests are not searched.{" "}
+      <Link href="/items">Show all items</Link>
     </Empty>
   );
 }
@@ -237,6 +256,17 @@ function itemColumns(nowMs: number): readonly Column<ItemRow>[] {
           </span>
         );
       },
+    },
+    {
+      title: "Request",
+      cell: ({ preview }) =>
+        preview === undefined ? (
+          <None />
+        ) : (
+          <code class="clip medium" title={preview}>
+            {preview}
+          </code>
+        ),
     },
     { title: "Added", kind: "number", cell: (it) => <Time atMs={it.createdAtMs} nowMs={nowMs} /> },
     { title: "Attempts", kind: "number", cell: ({ attemptCount }) => attemptCount },

@@ -88,8 +88,8 @@ function Search() {
         type="search"
         name="text"
         required
-        aria-label="Search for a ticket, a key or an error code"
-        placeholder="Ticket, key or error code"
+        aria-label="Search for a ticket, a key, an error or a Demand"
+        placeholder="Ticket, key, error or Demand"
         spellcheck={false}
       />
     </form>

@@ -32,7 +32,7 @@ export function OverviewPage() {
         <>
           {problems.length > 0 && (
             <Section title={countOf(problems.length, "problem")}>
-              <Problems of={problems} demands={new Set(demands.map(({ name }) => name))} />
+              <Problems of={problems} demands={demands} onChange={reading.reload} />
             </Section>
           )}
           {problems.length === 0 && silent.length === 0 && reading.failure === undefined && (

@@ -1,4 +1,5 @@
-import type { ProblemView } from "../api.ts";
+import type { DemandRow, ProblemView } from "../api.ts";
+import { RunRetries } from "./actions.tsx";
 import { Link, paths } from "./address.tsx";
 import { withLocalTimes } from "./format.ts";
 
@@ -6,6 +7,8 @@ const shownAtFirst = 5;
 
 /** For problems whose text has no next step, or one that is meant for a terminal. */
 const nextSteps: Readonly<Record<string, string>> = {
+  ATTEMPTS_FAILING:
+    "Correct the cause. The items then run at their next retry, or when you say so.",
   ITEMS_DEAD: "Its page groups them by error. Correct the cause, then try them again there.",
   NO_PROVIDER: "Start a worker that a Capability with the same contract selects.",
   PROVIDERS_MISSING: "Start more workers, or lower desiredProviders.",
@@ -18,27 +21,31 @@ const nextSteps: Readonly<Record<string, string>> = {
 /** The first sentence of a problem, and what to do about it. */
 function splitProblem({ code, text }: ProblemView): readonly [string, string] {
   const [, first = text, rest = ""] = /^(.+?\.) (.+)$/s.exec(text) ?? [];
-  return [first, `${code === "ITEMS_DEAD" ? "" : rest} ${nextSteps[code] ?? ""}`];
+  const isForTerminal = code === "ITEMS_DEAD" || code === "ATTEMPTS_FAILING";
+  return [first, `${isForTerminal ? "" : rest} ${nextSteps[code] ?? ""}`];
 }
 
 /**
  * The sentences of `spillway status`.
- * @param demands A problem that names one of these gets a link to it.
+ * @param demands A problem that names one of these gets a link to it, and a button if one helps.
  */
 export function Problems(props: {
   readonly of: readonly ProblemView[];
-  readonly demands?: ReadonlySet<string>;
+  readonly demands?: readonly DemandRow[];
+  readonly onChange?: () => void;
 }) {
   const rows = props.of.map(({ code, text }) => {
     const [first, rest] = splitProblem({ code, text: withLocalTimes(text, Date.now()) });
-    const demand = /\bDemand ([a-z0-9.-]*[a-z0-9])/.exec(text)?.[1];
+    const name = /\bDemand ([a-z0-9.-]*[a-z0-9])/.exec(text)?.[1];
+    const { name: demand, retrying = 0 } = props.demands?.find((it) => it.name === name) ?? {};
     return (
       <li>
         <p title={code}>
           <strong>{first}</strong> <span class="muted">{rest}</span>
         </p>
-        {demand !== undefined && props.demands?.has(demand) === true && (
-          <Link href={paths.demand(demand)}>Open {demand}</Link>
+        {demand !== undefined && <Link href={paths.demand(demand)}>Open {demand}</Link>}
+        {demand !== undefined && code === "ATTEMPTS_FAILING" && retrying > 0 && (
+          <RunRetries demand={demand} count={retrying} onEnd={() => props.onChange?.()} />
         )}
       </li>
     );

@@ -1,5 +1,6 @@
 /** The parts of a Demand's page for its one queue, its limits and its schedules. */
 import type { DemandDetail, ReplicationRow, ScheduleRow } from "../api.ts";
+import { LiftHolds } from "./actions.tsx";
 import { Link, paths } from "./address.tsx";
 import { countOf } from "./format.ts";
 import { Facts, Section } from "./layout.tsx";
@@ -29,13 +30,20 @@ export function ReplicatedQueue({ state, primary, backup, term, forwarders }: Re
   );
 }
 
-export function Limited({ limited }: DemandDetail) {
+export function Limited({
+  limited,
+  demand,
+  onChange,
+}: DemandDetail & { readonly onChange: () => void }) {
   if (limited === undefined) return null;
   return (
-    <p class="footnote">
-      Limits hold back {countOf(limited.items, "waiting item")}:{" "}
-      <code>{limited.by.join(", ")}</code>
-    </p>
+    <div class="toolbar">
+      <p class="footnote">
+        Limits hold back {countOf(limited.items, "waiting item")}:{" "}
+        <code>{limited.by.join(", ")}</code>
+      </p>
+      {limited.by.includes("holdKey") && <LiftHolds demand={demand.name} onEnd={onChange} />}
+    </div>
   );
 }
 

@@ -8,6 +8,7 @@ export const itemCodec = new Codec(writeItem, readItem);
 
 export function writeToQueue(to: WireWriter, it: Init<pb.ToQueue>): number {
   const end = to.size;
+  if (it.kind?.case === "liftHolds") to.uint32(242, writeLiftHoldsCall(to, it.kind.value));
   if (it.kind?.case === "describe") to.uint32(90, writeDescribe(to, it.kind.value));
   if (it.kind?.case === "deadItems") to.uint32(74, writeDeadItemsCall(to, it.kind.value));
   if (it.kind?.case === "list") to.uint32(66, writeListCall(to, it.kind.value));
@@ -25,6 +26,7 @@ export function readToQueue(from: WireReader, end: number): pb.ToQueue {
     case 66: it.kind = { case: "list", value: readListCall(from, from.end()) }; break;
     case 74: it.kind = { case: "deadItems", value: readDeadItemsCall(from, from.end()) }; break;
     case 90: it.kind = { case: "describe", value: readDescribe(from, from.end()) }; break;
+    case 242: it.kind = { case: "liftHolds", value: readLiftHoldsCall(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -128,6 +130,7 @@ export function readListCall(from: WireReader, end: number): pb.ListCall {
 
 export function writeDeadItemsCall(to: WireWriter, it: Init<pb.DeadItemsCall>): number {
   const end = to.size;
+  if (it.delayed !== undefined && it.delayed !== false) to.bool(240, it.delayed);
   if (it.olderThanMs !== undefined && it.olderThanMs !== 0) to.double(41, it.olderThanMs);
   if (it.code !== undefined) to.string(34, it.code);
   for (let at = it.tickets?.length ?? 0; at-- > 0; ) to.string(26, it.tickets![at]!);
@@ -137,14 +140,31 @@ export function writeDeadItemsCall(to: WireWriter, it: Init<pb.DeadItemsCall>): 
 }
 
 export function readDeadItemsCall(from: WireReader, end: number): pb.DeadItemsCall {
-  from.count(5);
-  const it: pb.DeadItemsCall = { $typeName: "spillway.queues.v1.DeadItemsCall", discard: false, limit: 0, tickets: [], code: undefined, olderThanMs: 0 };
+  from.count(6);
+  const it: pb.DeadItemsCall = { $typeName: "spillway.queues.v1.DeadItemsCall", discard: false, limit: 0, tickets: [], code: undefined, olderThanMs: 0, delayed: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.discard = from.bool(); break;
     case 16: it.limit = from.uint32(); break;
     case 26: it.tickets.push(from.string()); break;
     case 34: it.code = from.string(); break;
     case 41: it.olderThanMs = from.double(); break;
+    case 240: it.delayed = from.bool(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeLiftHoldsCall(to: WireWriter, it: Init<pb.LiftHoldsCall>): number {
+  const end = to.size;
+  if (it.fairnessKey !== undefined) to.string(10, it.fairnessKey);
+  return to.size - end;
+}
+
+export function readLiftHoldsCall(from: WireReader, end: number): pb.LiftHoldsCall {
+  from.count(1);
+  const it: pb.LiftHoldsCall = { $typeName: "spillway.queues.v1.LiftHoldsCall", fairnessKey: undefined };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.fairnessKey = from.string(); break;
     default: from.skip(tag);
   }
   return it;

@@ -74,13 +74,14 @@ export interface Attempt extends AttemptError {
 export interface ItemDetails {
   readonly idempotencyKey: string | undefined;
   readonly orderingKey: string | undefined;
-  /** This field and the next two are undefined once the item is in a final state. */
+  /** In a final state, this field and the next two are the item's excerpt: see `EndedItem`. */
   readonly fairnessKey: string | undefined;
   readonly uniqueKey: string | undefined;
   readonly request: Uint8Array | undefined;
   /** The last attempts of all runs, oldest first. */
   readonly attempts: readonly Attempt[];
   readonly failure: AttemptError | undefined;
+  readonly waitsForRetry: boolean;
 }
 
 /** The outcome of one run of an item: a result, an application error or a system error. */
@@ -364,10 +365,21 @@ export class EndedItem {
   /** The number of the last delivery, or 0, and how it ended. */
   readonly delivery: number;
   readonly end: LeaseEnd | undefined;
+  /**
+   * This field and the next two are its excerpt, which only people read. It is dropped before any
+   * outcome is (outcome-log.ts).
+   */
+  fairnessKey: string | undefined;
+  uniqueKey: string | undefined;
+  /** At most `maxExcerptBytes`. Undefined also if it was empty, as a record cannot tell. */
+  request: Uint8Array | undefined;
   readonly #previous: ItemLease | undefined;
 
-  /** @param item must be in a final state and have its outcome. */
-  constructor(item: Item, nowMs: number) {
+  /**
+   * @param item must be in a final state and have its outcome.
+   * @param request the start of its request.
+   */
+  constructor(item: Item, request: Uint8Array | undefined, nowMs: number) {
     const { state, outcome, lease } = item;
     if (outcome === undefined || !isFinal(state)) {
       throw new WorkError("BROKEN_INVARIANT", `item ${String(item.sequence)} is not over`);
@@ -393,6 +405,9 @@ export class EndedItem {
     this.attempts = item.attempts;
     this.delivery = lease?.wire.delivery ?? 0;
     this.end = lease?.end;
+    this.fairnessKey = item.fairnessKey;
+    this.uniqueKey = item.uniqueKey;
+    this.request = request;
     this.#previous = lease?.previous;
   }
 

@@ -18,3 +18,6 @@ export const largestPayloadBytes = 16 * 1_048_576 - 131_072;
 
 /** The limit on the total characters in an item's attempts and its error outcome. */
 export const maxErrorChars = 36_864;
+
+/** An item in a final state retains this much of its request. */
+export const maxExcerptBytes = 1_024;

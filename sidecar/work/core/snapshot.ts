@@ -71,6 +71,7 @@ export interface QueueTally extends Pick<DemandTotals, "added" | "done" | "faile
   readonly waiting: number;
   /** The number of leased items. */
   readonly running: number;
+  readonly delayed: number;
 }
 
 export interface ItemPage {

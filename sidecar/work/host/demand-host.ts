@@ -235,7 +235,7 @@ export class DemandHost implements ChannelHandler {
     return this.#change("cancel", sequence);
   }
 
-  /** Starts the next run of a dead item. */
+  /** Starts the next run of a dead item, or ends the delay of a delayed one. */
   redrive(sequence: number): Promise<Result<ItemInfo>> {
     return this.#change("redrive", sequence);
   }
@@ -253,6 +253,19 @@ export class DemandHost implements ChannelHandler {
         else resolve({ ok: true, value: { done: reply.sequences.length, left: reply.left } });
       });
       this.#pump.handle({ type: "deadItems", call, action, selection });
+    });
+  }
+
+  /** See `ProducerService.liftHolds`. */
+  liftHolds(fairnessKey: string | undefined): Promise<Result<number>> {
+    if (!this.isPrimary) return Promise.resolve({ ok: true, value: 0 });
+    if (!this.isServing) return Promise.resolve(this.#stalled());
+    return new Promise((resolve) => {
+      const call = this.#calls.open((reply) => {
+        if (reply.kind !== "holdsLifted") resolve(refusalOf(reply, noReply));
+        else resolve({ ok: true, value: reply.count });
+      });
+      this.#pump.handle({ type: "liftHolds", call, fairnessKey });
     });
   }
 
@@ -548,7 +561,7 @@ export class DemandHost implements ChannelHandler {
     if (!this.isServing) return Promise.resolve(this.#stalled());
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
-        const changed = reply.kind === "cancelled" || reply.kind === "redriven";
+        const changed = ["cancelled", "redriven", "woken"].includes(reply.kind);
         // Read the item now, because a later tick may drop it.
         const item = changed ? this.item(sequence) : undefined;
         resolve(item === undefined ? refusalOf(reply, noReply) : { ok: true, value: item });

@@ -12,6 +12,7 @@ import type {
   ItemsQuery,
   ItemState,
   ItemInfo,
+  LiftedHolds,
   OutcomeEvent,
   ProducerService,
   Unsubscribe,
@@ -219,6 +220,15 @@ export class Demands {
     }
     const result = await host.deadItems(action, { ...selection, sequences });
     return result.ok ? { ok: true, value: { ...result.value, ...this.#coverageOf(host) } } : result;
+  }
+
+  async liftHolds(demand: string, fairnessKey: string | undefined): Promise<Result<LiftedHolds>> {
+    const host = this.#hosts.get(demand);
+    if (host === undefined) return this.#unknown(demand);
+    const result = await host.liftHolds(fairnessKey);
+    return result.ok
+      ? { ok: true, value: { lifted: result.value, ...this.#coverageOf(host) } }
+      : result;
   }
 
   subscribeOutcomes(

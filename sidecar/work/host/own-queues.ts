@@ -1,8 +1,11 @@
 import { type Refusal, refusal, type Result } from "../../refusals/refusal.ts";
+import { excerptText } from "../../contract/payload-excerpt.ts";
+import { maxExcerptBytes } from "../core/limits.ts";
 import type { DemandHost } from "./demand-host.ts";
 import type { Demands } from "./demands.ts";
 import type { Age } from "../items/age-index.ts";
 import { searchItems } from "../queue/item-search.ts";
+import type { FailureGroup } from "../items/failure-counts.ts";
 import type { HostComponents } from "./host-components.ts";
 import type {
   ItemAction,
@@ -19,6 +22,9 @@ type Components = Pick<HostComponents, "self" | "clock" | "wallClock">;
 
 /** A row has this many characters of an error message. */
 const maxMessageLength = 300;
+
+/** A row of a list has this many characters of the request. */
+const maxPreviewLength = 120;
 
 /** A smaller change in the difference between the two clocks is taken for noise. */
 const maxClockDriftMs = 100;
@@ -37,13 +43,12 @@ export class OwnQueues implements OwnQueueService {
   activity(demand: string | undefined, withSteps: boolean): QueueActivity[] {
     const nowEpochMs = this.#components.wallClock.nowEpochMs();
     const offsetMs = this.#offsetMs();
+    const dated = (it: FailureGroup) => ({ ...it, lastAtMs: Math.round(it.lastAtMs + offsetMs) });
     return this.#hosts(demand).map(({ name, history, queue }) => ({
       demand: name,
       steps: withSteps ? history.steps(nowEpochMs) : [],
-      failures: queue.deadGroups().map((group) => ({
-        ...group,
-        lastAtMs: Math.round(group.lastAtMs + offsetMs),
-      })),
+      failures: queue.deadGroups().map(dated),
+      retries: queue.retryGroups().map(dated),
       workers: queue.workerCounts(),
     }));
   }
@@ -57,7 +62,7 @@ export class OwnQueues implements OwnQueueService {
     const found = searchItems(queues, { ...search, after });
     const offsetMs = this.#offsetMs();
     const items = found.items.flatMap(({ owner, age }) => {
-      const row = this.#rowOf(owner, age.sequence, offsetMs);
+      const row = this.#rowOf(owner, age.sequence, offsetMs, maxPreviewLength);
       return row === undefined ? [] : [{ ...row, cursor: cursorOf(scope, age) }];
     });
     const next = found.next && {
@@ -72,7 +77,7 @@ export class OwnQueues implements OwnQueueService {
     if (!found.ok) return found;
     const { host, sequence, item } = found.value;
     const offsetMs = this.#offsetMs();
-    const row = this.#rowOf(host, sequence, offsetMs);
+    const row = this.#rowOf(host, sequence, offsetMs, Infinity);
     if (row === undefined) return notHere;
     const attempts = (item.lastAttempts ?? []).map(({ startedAtMs, message, ...attempt }) => ({
       ...attempt,
@@ -98,7 +103,12 @@ export class OwnQueues implements OwnQueueService {
       const found = this.#find(ticket);
       if (!found.ok) return found;
       const { host, sequence, item } = found.value;
-      if (action === "redrive") return host.redrive(sequence);
+      if (action === "redrive") {
+        const isInBulk = tickets.length > 1 && item.state === "delayed";
+        return isInBulk && !host.queue.details(sequence, 0)?.waitsForRetry
+          ? notARetry
+          : host.redrive(sequence);
+      }
       if (action === "cancel") return item.state === "cancelled" ? repeated : host.cancel(sequence);
       if (item.state !== "dead") return notDead(item.state);
       const discard = discards.get(host) ?? discardLater(host, tickets);
@@ -127,7 +137,12 @@ export class OwnQueues implements OwnQueueService {
     return [...this.#demands.hosts.values()].filter(({ name }) => name === (demand ?? name));
   }
 
-  #rowOf({ name, queue }: DemandHost, sequence: number, offsetMs: number): ItemRow | undefined {
+  #rowOf(
+    { name, queue, contract }: DemandHost,
+    sequence: number,
+    offsetMs: number,
+    previewLength: number,
+  ): ItemRow | undefined {
     const item = queue.item(sequence);
     const details = queue.details(sequence, this.#components.clock.nowMs());
     if (item === undefined || details === undefined) return undefined;
@@ -145,6 +160,8 @@ export class OwnQueues implements OwnQueueService {
       worker: details.attempts.at(-1)?.worker || undefined,
       code: details.failure?.code,
       message: details.failure?.message.slice(0, maxMessageLength),
+      waitsForRetry: details.waitsForRetry,
+      preview: details.request && previewOf(details.request, contract, previewLength),
     };
   }
 
@@ -167,6 +184,19 @@ export class OwnQueues implements OwnQueueService {
     );
     return `${this.#components.self.incarnation}.${terms}`;
   }
+}
+
+/** It decodes no more than a finished item retains, so that a list never holds up the queue. */
+function previewOf(
+  request: Uint8Array,
+  { resolved }: DemandHost["contract"],
+  maxLength: number,
+): string | undefined {
+  const text = excerptText(request.subarray(0, maxExcerptBytes), resolved.request);
+  const line = text?.replaceAll(/\s*\n\s*/g, " ");
+  if (line === undefined) return undefined;
+  const isWhole = request.length < maxExcerptBytes && line.length <= maxLength;
+  return isWhole ? line : `${line.slice(0, maxLength).toWellFormed()}…`;
 }
 
 function cursorOf(scope: string, { createdAtMs, sequence }: Age): string {
@@ -194,6 +224,11 @@ async function discardLater(
 function notDead(state: ItemState): Result<never> {
   return refusal("INVALID_ARGUMENT", `The item is ${state}. Only a dead item can be discarded.`);
 }
+
+const notARetry = refusal(
+  "INVALID_ARGUMENT",
+  "The item waits for a delay that its program chose, and not for a retry. Redrive it by itself.",
+);
 
 const repeated = refusal("ALREADY_ENDED", "The item was already cancelled. Nothing was changed.");
 

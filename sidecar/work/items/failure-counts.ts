@@ -1,4 +1,4 @@
-/** The failure counts of a queue: dead items by code, and attempts by worker. */
+/** The failure counts of a queue: items by error code, and attempts by worker. */
 import type { Item, ItemLease } from "../core/item.ts";
 import { failureOf } from "./item-attempts.ts";
 
@@ -8,7 +8,7 @@ const maxRows = 100;
 /** A worker that has ended no attempt for this long is the first to make room for another. */
 const workerIdleMs = 3_600_000;
 
-export interface DeadGroup {
+export interface FailureGroup {
   readonly code: string;
   readonly count: number;
   /** When the last of these items failed. */
@@ -27,35 +27,51 @@ export interface WorkerCount {
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
-/** The dead items of a queue by code. It has at most one entry for each dead item. */
-export class DeadCounts {
-  readonly #groups = new Map<string, Mutable<DeadGroup>>();
+/** A set of items that have failed, counted by their codes. */
+export class FailureGroups {
+  readonly #groups = new Map<string, Mutable<FailureGroup>>();
+  /** An item stays in the group that it has joined, even if its attempts change. */
+  readonly #members = new Map<Item, Mutable<FailureGroup>>();
   /** Whether a group has lost its latest item, so that its `lastAtMs` is too late. */
   #isStale = false;
 
+  get size(): number {
+    return this.#members.size;
+  }
+
+  items(): Iterable<Item> {
+    return this.#members.keys();
+  }
+
+  counts(): Map<string, number> {
+    return new Map([...this.#groups.values()].map(({ code, count }) => [code, count]));
+  }
+
   add(item: Item): void {
-    const code = failureOf(item)?.code ?? "";
+    const code = failureOf(item)?.code ?? "UNKNOWN";
     const group = this.#groups.get(code) ?? { code, count: 0, lastAtMs: -Infinity };
     group.count += 1;
     group.lastAtMs = Math.max(group.lastAtMs, failedAtMs(item));
     this.#groups.set(code, group);
+    this.#members.set(item, group);
   }
 
-  /** Call this before the item's outcome or attempts change. */
   remove(item: Item): void {
-    const group = this.#groups.get(failureOf(item)?.code ?? "");
+    const group = this.#members.get(item);
     if (group === undefined) return;
+    this.#members.delete(item);
     group.count -= 1;
     if (group.count === 0) this.#groups.delete(group.code);
     else this.#isStale ||= failedAtMs(item) >= group.lastAtMs;
   }
 
-  /** @param dead is only called if the groups must be counted again. */
-  largest(dead: () => Iterable<Item>): DeadGroup[] {
+  largest(): FailureGroup[] {
     if (this.#isStale) {
       this.#isStale = false;
-      this.#groups.clear();
-      for (const item of dead()) this.add(item);
+      for (const group of this.#groups.values()) group.lastAtMs = -Infinity;
+      for (const [item, group] of this.#members) {
+        group.lastAtMs = Math.max(group.lastAtMs, failedAtMs(item));
+      }
     }
     return [...this.#groups.values()]
       .sort((one, other) => other.count - one.count || other.lastAtMs - one.lastAtMs)
@@ -65,7 +81,7 @@ export class DeadCounts {
 }
 
 /** The end of the last attempt. Unlike the time of the outcome, it is part of the record. */
-function failedAtMs({ attempts, createdAtMs }: Item): number {
+export function failedAtMs({ attempts, createdAtMs }: Item): number {
   const last = attempts.at(-1);
   return last === undefined ? createdAtMs : last.startedAtMs + last.durationMs;
 }

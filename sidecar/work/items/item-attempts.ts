@@ -81,13 +81,14 @@ export function lastAttempts(item: KnownItem, nowMs: number): readonly Attempt[]
 
 /**
  * Why an item has failed: the error in its outcome, or in its last attempt while it is open. A done
- * item has none. Dead items are grouped, listed, redriven and discarded by this code.
+ * item has none. Items are grouped, listed, redriven and discarded by this code.
  */
 export function failureOf({ outcome, attempts }: KnownItem): AttemptError | undefined {
   if (outcome?.kind === "result") return undefined;
   const failure = outcome?.kind === "system" ? outcome.system : (outcome?.error ?? attempts.at(-1));
-  // A filter cannot name an empty code.
-  return failure?.code === "" ? { code: "UNKNOWN", message: failure.message } : failure;
+  if (failure === undefined || failure.code) return failure;
+  // A filter cannot name an empty code, nor the missing one of a lapsed lease.
+  return { ...failure, code: failure.code === "" ? "UNKNOWN" : "LEASE_LOST" };
 }
 
 function withLast(

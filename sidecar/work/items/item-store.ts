@@ -2,9 +2,10 @@ import type { ItemCounts } from "../../reports/demand-report.ts";
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { type Age, AgeIndex } from "./age-index.ts";
 import type { DemandOptions } from "./demand-options.ts";
-import { DeadCounts, type DeadGroup, WorkerCounts } from "./failure-counts.ts";
+import { type FailureGroup, FailureGroups, WorkerCounts } from "./failure-counts.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import { SequenceMap } from "../../../runtime/pure/collections/sequence-map.ts";
+import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
 import {
   type Attempt,
   type AttemptError,
@@ -21,11 +22,13 @@ import {
 import { attemptBytes, truncateAttempts, withoutStack } from "./item-attempts.ts";
 import { ticketOf } from "./item-snapshot.ts";
 import { Limiter } from "./limiter.ts";
+import { maxExcerptBytes } from "../core/limits.ts";
 import { OutcomeLog } from "./outcome-log.ts";
 import { ReadyQueue } from "./ready-queue.ts";
 import { Receipts } from "./receipts.ts";
 import { WorkError } from "../core/refusal.ts";
 import { RetainedKeys } from "./retained-keys.ts";
+import { Retries } from "./retries.ts";
 import type { ItemTimes } from "../core/snapshot.ts";
 import { StateRecords } from "./state-records.ts";
 import type { Tickets } from "../core/ticket.ts";
@@ -53,6 +56,7 @@ export class ItemStore {
   readonly retainedKeys: RetainedKeys;
   readonly receipts = new Receipts((sequence) => this.#changed?.add(sequence));
   readonly workers = new WorkerCounts();
+  readonly retries = new Retries();
   /** Whether the whole process is short of memory. */
   isShortOfMemory = false;
   readonly #tickets: Tickets;
@@ -67,7 +71,9 @@ export class ItemStore {
   });
   readonly #outcomes = new OutcomeLog();
   readonly #dead = new OutcomeLog();
-  readonly #deadCounts = new DeadCounts();
+  readonly #deadCounts = new FailureGroups();
+  /** An excerpt is a copy, because a view would pin the request, or the buffer it came in. */
+  readonly #excerpts = new SlabAllocator();
   readonly #byState: Readonly<Record<ItemState, AgeIndex<KnownItem>>> = {
     ready: new AgeIndex(),
     leased: new AgeIndex(),
@@ -116,7 +122,8 @@ export class ItemStore {
   }
 
   get endedBytes(): number {
-    return this.#outcomes.sizeBytes + this.#dead.sizeBytes + this.retainedKeys.sizeBytes;
+    const { sizeBytes, excerptBytes } = this.#outcomes;
+    return sizeBytes + excerptBytes + this.#dead.sizeBytes + this.retainedKeys.sizeBytes;
   }
 
   /** The number of the last outcome, or 0. */
@@ -161,8 +168,8 @@ export class ItemStore {
   }
 
   /** The codes with the most dead items. */
-  deadGroups(): DeadGroup[] {
-    return this.#deadCounts.largest(() => this.deadBefore(Infinity));
+  deadGroups(): FailureGroup[] {
+    return this.#deadCounts.largest();
   }
 
   get(sequence: number): KnownItem | undefined {
@@ -324,7 +331,7 @@ export class ItemStore {
     this.#changed?.add(item.sequence);
     if (item.state === "leased") this.#endAttempt(item, nowMs);
     this.#close(item);
-    this.#byState[item.state].remove(item);
+    this.#leaveState(item);
     item.state = state;
     item.outcome = outcome;
     this.#lastOutcome += 1;
@@ -337,7 +344,8 @@ export class ItemStore {
     } else {
       // A stack trace would displace outcomes, and nobody mends an item that is done.
       if (state === "done" && item.attempts.length > 0) item.attempts = withoutStack(item.attempts);
-      const ended = new EndedItem(item, nowMs);
+      if (state === "done") this.retries.done += 1;
+      const ended = new EndedItem(item, this.#excerptOf(item.request), nowMs);
       this.#items.set(item.sequence, ended);
       if (this.#ownsKey(item)) this.#keys.set(ended.idempotencyKey ?? "", ended);
       this.#outcomes.add(ended, nowMs);
@@ -392,13 +400,21 @@ export class ItemStore {
   /** Evicts whatever exceeds the retention limits. */
   trim(options: DemandOptions, nowMs: number): void {
     for (const item of this.#outcomes.trim(options.retention, nowMs)) this.#remove(item);
+    const freeBytes = options.retention.maxBytes - this.#outcomes.sizeBytes;
+    this.#trimExcerpts(this.isShortOfMemory ? 0 : freeBytes);
     for (const item of this.#dead.trim(options.deadLetter, nowMs)) this.#remove(item);
     this.receipts.expire(nowMs);
     this.retainedKeys.trim(options, nowMs);
   }
 
-  /** Evicts the oldest outcomes, dead items or retained keys: whichever use the most memory. */
-  evictEnded(dropBytes: number, nowMs: number): void {
+  /**
+   * Evicts excerpts, and then the oldest outcomes, dead items or retained keys: whichever use the
+   * most memory.
+   */
+  evictEnded(wantedBytes: number, nowMs: number): void {
+    const dropBytes = wantedBytes - this.#outcomes.excerptBytes;
+    this.#trimExcerpts(this.isShortOfMemory ? 0 : -dropBytes);
+    if (dropBytes <= 0) return;
     const log = this.#dead.sizeBytes > this.#outcomes.sizeBytes ? this.#dead : this.#outcomes;
     if (this.retainedKeys.sizeBytes > log.sizeBytes) {
       this.retainedKeys.evict(dropBytes);
@@ -456,6 +472,19 @@ export class ItemStore {
       this.limiter.nextDeadlineMs(),
       this.retainedKeys.nextDeadlineMs(options),
     );
+  }
+
+  #excerptOf(request: Uint8Array): Uint8Array | undefined {
+    if (request.length === 0 || this.isShortOfMemory) return undefined;
+    return this.#excerpts.copy(request, 0, Math.min(request.length, maxExcerptBytes));
+  }
+
+  /** A record with a large result is not sent again, because its excerpt adds little to it. */
+  #trimExcerpts(maxBytes: number): void {
+    for (const { sequence, outcome } of this.#outcomes.trimExcerpts(maxBytes)) {
+      const isLarge = outcome?.kind === "result" && outcome.result.length > 4 * maxExcerptBytes;
+      if (!isLarge) this.#changed?.add(sequence);
+    }
   }
 
   #countPending(item: Item, change: 1 | -1): void {
@@ -520,6 +549,7 @@ export class ItemStore {
     item.delayedUntilMs = untilMs;
     this.#setState(item, "delayed");
     this.ready.uniqueKeys.review(item);
+    this.retries.review(item);
     this.reschedule(item);
   }
 
@@ -547,9 +577,14 @@ export class ItemStore {
 
   #setState(item: Item, state: ItemState): void {
     if (state === item.state) return;
-    this.#byState[item.state].remove(item);
+    this.#leaveState(item);
     this.#byState[state].add(item);
     item.state = state;
+  }
+
+  #leaveState(item: Item): void {
+    this.#byState[item.state].remove(item);
+    if (item.state === "delayed") this.retries.remove(item);
   }
 }
 

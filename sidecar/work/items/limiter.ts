@@ -185,12 +185,29 @@ export class Limiter {
     }
   }
 
-  /** Grants no item of the key before this time. A hold is never shortened. */
+  /** Grants no item of the key before this time. Only `liftHolds` shortens a hold. */
   hold(key: Key, untilMs: number): void {
     if (untilMs <= Math.max(key.heldUntilMs, this.#nowMs)) return;
     key.heldUntilMs = untilMs;
     key.holdSequence = this.#records.put(holdRecord(key), key.holdSequence);
     this.#review(key);
+  }
+
+  /**
+   * Ends the hold of one key, or scans the keys and ends all.
+   * @param name is empty for the items without a key.
+   * @returns the number of holds.
+   */
+  liftHolds(name: string | undefined): number {
+    const keys = name === undefined ? this.#keys() : [name ? this.#named.get(name) : this.#none];
+    const held = keys
+      .filter((key) => key !== undefined)
+      .filter((key) => key.heldUntilMs > this.#nowMs);
+    for (const key of held) {
+      key.heldUntilMs = -Infinity;
+      this.#review(key);
+    }
+    return held.length;
   }
 
   restoreHold(restored: RestoredRecord): void {

@@ -5,6 +5,8 @@ import { attemptBytes } from "./item-attempts.ts";
 
 /** The memory of an entry without its payloads: the item and its map entries. */
 const entryOverheadBytes = 512;
+/** The memory of a `Uint8Array`, without its bytes. */
+const viewOverheadBytes = 128;
 
 /** A dead item, which can still be redriven or discarded. */
 interface DeadEntry {
@@ -21,7 +23,7 @@ type Entry = LiveEntry | Tombstone;
 
 /**
  * Ended items in the order of their outcomes, limited by count, bytes and age. The oldest are
- * evicted first.
+ * evicted first. Excerpts (see `EndedItem`) get only the bytes that the outcomes leave free.
  */
 export class OutcomeLog {
   /** The slots before `#first` are cleared, so that evicted items can be garbage collected. */
@@ -29,6 +31,9 @@ export class OutcomeLog {
   #first = 0;
   #live = 0;
   #bytes = 0;
+  #excerptBytes = 0;
+  /** No entry up to this outcome number has an excerpt. */
+  #strippedThrough = 0;
   #dropped = 0;
   #overflowAtMs = -Infinity;
 
@@ -52,8 +57,13 @@ export class OutcomeLog {
     return this.#live;
   }
 
+  /** Without the excerpts. */
   get sizeBytes(): number {
     return this.#bytes;
+  }
+
+  get excerptBytes(): number {
+    return this.#excerptBytes;
   }
 
   /** Appends an item that has just received its outcome. */
@@ -64,6 +74,7 @@ export class OutcomeLog {
     );
     this.#live += 1;
     this.#bytes += sizeOf(known);
+    this.#excerptBytes += excerptSizeOf(known);
   }
 
   /** Replaces the item's entry with a tombstone. Call this before clearing the item's outcome. */
@@ -100,12 +111,33 @@ export class OutcomeLog {
       this.#dropFirst();
       this.#live -= 1;
       this.#bytes -= sizeOf(known);
+      this.#excerptBytes -= excerptSizeOf(known);
       this.#dropped += 1;
       out ??= [];
       out.push(known);
     }
     if (out === undefined) return noItems;
     this.#compact();
+    return out;
+  }
+
+  /**
+   * Drops the oldest excerpts, until the others take at most `maxBytes`.
+   * @returns their items.
+   */
+  trimExcerpts(maxBytes: number): readonly KnownItem[] {
+    const limitBytes = Math.max(0, maxBytes);
+    if (this.#excerptBytes <= limitBytes) return noItems;
+    const out: KnownItem[] = [];
+    let index = this.#lowerBound(this.#strippedThrough);
+    for (; this.#excerptBytes > limitBytes && index < this.#entries.length; index++) {
+      const entry = this.#entries[index];
+      if (!(entry instanceof EndedItem) || excerptSizeOf(entry) === 0) continue;
+      this.#excerptBytes -= excerptSizeOf(entry);
+      this.#strippedThrough = entry.outcomeNumber;
+      entry.request = entry.fairnessKey = entry.uniqueKey = undefined;
+      out.push(entry);
+    }
     return out;
   }
 
@@ -191,6 +223,13 @@ function sizeOf(known: KnownItem): number {
   return (
     entryOverheadBytes + ownBytes + keyBytes + attemptBytes(known) + outcomeBytes(known.outcome)
   );
+}
+
+function excerptSizeOf(known: KnownItem): number {
+  if (!(known instanceof EndedItem)) return 0;
+  const { request, fairnessKey = "", uniqueKey = "" } = known;
+  const requestBytes = request === undefined ? 0 : viewOverheadBytes + request.length;
+  return requestBytes + 2 * (fairnessKey.length + uniqueKey.length);
 }
 
 function outcomeBytes(outcome: Outcome | undefined): number {

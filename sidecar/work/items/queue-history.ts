@@ -17,7 +17,16 @@ const trendSteps = 30;
 const buckets = bucketsMs.length + 1;
 
 /** The offsets of a step's cells. */
-const cell = { added: 0, done: 1, failed: 2, waiting: 3, running: 4, waited: 5, ran: 5 + buckets };
+const cell = {
+  added: 0,
+  done: 1,
+  failed: 2,
+  waiting: 3,
+  running: 4,
+  delayed: 5,
+  waited: 6,
+  ran: 6 + buckets,
+};
 const cellsPerStep = cell.ran + buckets;
 
 /** `added`, `done` and `failed` count within the step. The depths are those at its end. */
@@ -38,7 +47,7 @@ export interface HistoryStep extends QueueTally {
 export class QueueHistory {
   /** While this is empty, writes are ignored and every cell reads as 0. */
   #cells = new Uint32Array(0);
-  #tally: QueueTally = { added: 0, done: 0, failed: 0, waiting: 0, running: 0 };
+  #tally: QueueTally = { added: 0, done: 0, failed: 0, waiting: 0, running: 0, delayed: 0 };
   #sinceEpochMs: number;
   /** The number of the running step, counted from 1970. */
   #step: number;
@@ -74,6 +83,7 @@ export class QueueHistory {
       failed: this.#read(step, cell.failed),
       waiting: this.#read(step, cell.waiting),
       running: this.#read(step, cell.running),
+      delayed: this.#read(step, cell.delayed),
       waited: this.#histogram(step, cell.waited),
       ran: this.#histogram(step, cell.ran),
     }));
@@ -117,6 +127,7 @@ export class QueueHistory {
   #writeDepths(step: number): void {
     this.#cells[offsetOf(step) + cell.waiting] = this.#tally.waiting;
     this.#cells[offsetOf(step) + cell.running] = this.#tally.running;
+    this.#cells[offsetOf(step) + cell.delayed] = this.#tally.delayed;
   }
 
   #add(at: number, count: number): void {

@@ -28,6 +28,7 @@ import type {
   ItemsPage,
   ItemsQuery,
   ItemInfo,
+  LiftedHolds,
 } from "../service/work-service.ts";
 import { issuerAway, issuerGone, primaryAway } from "../host/queue-away.ts";
 import type { CallResult, OtherQueue, QueueClient } from "./queue-client.ts";
@@ -138,6 +139,15 @@ export class QueueCalls {
     });
     const counted = await this.#repeat(callOf(0));
     return counted.ok && query.limit > 0 ? this.#attempt(callOf(query.limit)) : counted;
+  }
+
+  liftHolds(demand: string, fairnessKey: string | undefined): Promise<Result<LiftedHolds>> {
+    return this.#repeat({
+      demand,
+      request: { case: "liftHolds", value: { fairnessKey } },
+      read: (response) =>
+        response?.case === "holdsLifted" ? { lifted: response.value } : undefined,
+    });
   }
 
   /** Adds the primary's numbers to this pod's report of a Demand, if the primary responds. */
@@ -251,8 +261,8 @@ function pageOf(response: CallResult, demand: string, nowMs: number): ItemsPage 
 
 function deadItemsRequest(
   action: "redrive" | "discard",
-  { tickets = [], ...query }: DeadItemsQuery,
+  { tickets = [], state, ...query }: DeadItemsQuery,
 ): QueueRequest {
   const value = { ...query, tickets: [...tickets], discard: action === "discard" };
-  return { case: "deadItems", value };
+  return { case: "deadItems", value: { ...value, delayed: state === "delayed" } };
 }

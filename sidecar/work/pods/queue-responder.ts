@@ -110,7 +110,11 @@ export class QueueResponder implements ChannelHandler {
     if (kind.case === undefined || kind.case === "describe") return notHere;
     if (kind.case === "item") return this.#item(kind.value);
     if (kind.case === "list") return this.#list(kind.value);
-    return this.#deadItems(kind.value);
+    if (kind.case === "deadItems") return this.#deadItems(kind.value);
+    const result = await this.#demands.liftHolds(this.#demand, kind.value.fairnessKey);
+    return result.ok
+      ? { case: "holdsLifted", value: result.value.lifted }
+      : refusalResponse(result.refusal);
   }
 
   async #item(call: ItemCall): Promise<QueueResponse> {
@@ -134,7 +138,8 @@ export class QueueResponder implements ChannelHandler {
     const { discard, limit, tickets, code, olderThanMs } = call;
     const query = { limit, code, olderThanMs, tickets: tickets.length > 0 ? tickets : undefined };
     const action = discard ? "discard" : "redrive";
-    const result = await this.#demands.deadItems(this.#demand, action, query);
+    const state = call.delayed ? "delayed" : "dead";
+    const result = await this.#demands.deadItems(this.#demand, action, { ...query, state });
     return result.ok
       ? { case: "deadItemsDone", value: result.value }
       : refusalResponse(result.refusal);

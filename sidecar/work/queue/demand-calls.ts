@@ -161,8 +161,11 @@ export class DemandCalls {
     const refusal = this.#closedRefusal() ?? ofKeys;
     if (item === undefined) {
       this.#refuse(call, droppedOutcome());
+    } else if (item.state === "delayed") {
+      this.#wake(item, nowMs);
+      this.#reply(call, { kind: "woken" });
     } else if (item instanceof EndedItem || item.state !== "dead") {
-      const detail = `The item is ${item.state}. Only a dead item can be tried again.`;
+      const detail = `The item is ${item.state}. Only a dead or delayed item can be redriven.`;
       this.#refuse(call, { code: "INVALID_ARGUMENT", detail, value: item.state });
     } else if (refusal !== undefined) {
       this.#refuse(call, refusal);
@@ -174,9 +177,18 @@ export class DemandCalls {
     }
   }
 
+  liftHolds({ call, fairnessKey }: Call<"liftHolds">): void {
+    const count = this.#state.store.limiter.liftHolds(fairnessKey);
+    this.#reply(call, { kind: "holdsLifted", count });
+  }
+
   /** Redrives nothing while adds wait for capacity, because they came first. */
   deadItems({ call, action, selection }: Call<"deadItems">, nowMs: number): void {
     const { store } = this.#state;
+    if (action === "redrive" && selection.state === "delayed") {
+      this.#runRetries(call, selection, nowMs);
+      return;
+    }
     const closed = this.#closedRefusal();
     if (action === "redrive" && closed !== undefined) {
       this.#refuse(call, closed);
@@ -207,6 +219,22 @@ export class DemandCalls {
   #supersede(item: Item, by: string, nowMs: number): void {
     const message = `the item waited for a retry, and ${by} has taken its place`;
     this.#state.settler.withdraw(item, "cancelled", { code: "SUPERSEDED", message }, nowMs);
+  }
+
+  /** These items are open, so they need no capacity, and a draining queue takes them too. */
+  #runRetries(call: number, selection: DeadSelection, nowMs: number): void {
+    const failed = this.#state.store.retries.failedBy(nowMs - (selection.olderThanMs ?? 0));
+    const found = failed.filter(matches(selection));
+    const woken = found.slice(0, selection.limit);
+    for (const item of woken) this.#wake(item, nowMs);
+    const [sequences, left] = [woken.map((it) => it.sequence), found.length - woken.length];
+    this.#reply(call, { kind: "deadItems", action: "redrive", sequences, left });
+  }
+
+  /** The item continues its run. Its record still has the delay, and so must be written again. */
+  #wake(item: Item, nowMs: number): void {
+    this.#state.store.markChanged(item);
+    this.#state.store.wake(item, nowMs);
   }
 
   /** Stores the receipt of an add that has created no item. */

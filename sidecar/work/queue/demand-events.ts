@@ -61,10 +61,12 @@ export interface AddOptions {
 
 /** Selects the dead items of a queue that match all given conditions. */
 export interface DeadSelection {
+  /** `delayed` makes a redrive select the items that wait for a retry instead. */
+  readonly state?: "dead" | "delayed";
   readonly sequences?: ReadonlySet<number>;
   /** The code of the outcome: the application's own, or `ATTEMPTS_EXHAUSTED`. */
   readonly code?: string;
-  /** The minimum time since the item died. */
+  /** The minimum time since the item died, or its last attempt failed. */
   readonly olderThanMs?: number;
   /** The maximum number of items. Those that died first are selected. */
   readonly limit: number;
@@ -96,7 +98,10 @@ export type DemandInput =
   | { readonly type: "commit"; readonly call: number }
   /** Cancels an item. The reply is `cancelled` (also if it already was) or `refused`. */
   | { readonly type: "cancel"; readonly call: number; readonly sequence: number }
-  /** Starts run n + 1 of a dead item. The reply is `redriven` or `refused`. */
+  /**
+   * Starts run n + 1 of a dead item, or ends the delay of a delayed one. The reply is `redriven`,
+   * `woken` or `refused`.
+   */
   | { readonly type: "redrive"; readonly call: number; readonly sequence: number }
   /**
    * Redrives as many dead items as fit in the queue, or discards them. The reply is `deadItems` or
@@ -108,6 +113,8 @@ export type DemandInput =
       readonly action: "redrive" | "discard";
       readonly selection: DeadSelection;
     }
+  /** Ends the hold of a fairness key, or of all. The reply is `holdsLifted`. */
+  | { readonly type: "liftHolds"; readonly call: number; readonly fairnessKey: string | undefined }
   /**
    * A peer has opened a channel with a Hello for this demand. That Hello follows as a `message`.
    * The caller chooses the channel's id and never reuses it.
@@ -167,6 +174,8 @@ export type DemandReply =
   | { readonly kind: "committed" }
   | { readonly kind: "cancelled"; readonly sequence: number; readonly state: ItemState }
   | { readonly kind: "redriven"; readonly sequence: number; readonly state: ItemState }
+  | { readonly kind: "woken" }
+  | { readonly kind: "holdsLifted"; readonly count: number }
   | {
       readonly kind: "deadItems";
       readonly action: "redrive" | "discard";

@@ -77,7 +77,7 @@ import { handleMessage } from "./demand-protocol.ts";
 import { DemandState } from "./demand-state.ts";
 import { demandReport, demandSnapshot } from "./demand-views.ts";
 import { explainItem, type Explanation } from "./explanation.ts";
-import type { DeadGroup, WorkerCount } from "../items/failure-counts.ts";
+import type { FailureGroup, WorkerCount } from "../items/failure-counts.ts";
 import { grantReady } from "./granting.ts";
 import {
   type KnownItem,
@@ -85,6 +85,7 @@ import {
   type ItemDetails,
   type ItemInfo,
   type ItemState,
+  waitsForRetry,
 } from "../core/item.ts";
 import { sameContract } from "../core/contract-cache.ts";
 import { failureOf, lastAttempts } from "../items/item-attempts.ts";
@@ -185,6 +186,9 @@ export class DemandQueue {
         return;
       case "deadItems":
         this.#calls.deadItems(input, nowMs);
+        return;
+      case "liftHolds":
+        this.#calls.liftHolds(input);
         return;
       case "channelOpened":
         openChannel(state, input, nowMs);
@@ -393,15 +397,15 @@ export class DemandQueue {
   details(sequence: number, nowMs: number): ItemDetails | undefined {
     const item = this.#state.store.get(sequence);
     if (item === undefined) return undefined;
-    const whole = item instanceof Item ? item : undefined;
     return {
       idempotencyKey: item.idempotencyKey,
       orderingKey: item.orderingKey,
-      fairnessKey: whole?.fairnessKey,
-      uniqueKey: whole?.uniqueKey,
-      request: whole?.request,
+      fairnessKey: item.fairnessKey,
+      uniqueKey: item.uniqueKey,
+      request: item.request,
       attempts: lastAttempts(item, nowMs),
       failure: failureOf(item),
+      waitsForRetry: waitsForRetry(item),
     };
   }
 
@@ -411,8 +415,13 @@ export class DemandQueue {
   }
 
   /** The codes with the most dead items, the most frequent first. */
-  deadGroups(): DeadGroup[] {
+  deadGroups(): FailureGroup[] {
     return this.#state.store.deadGroups();
+  }
+
+  /** The same for the items that wait for a retry. */
+  retryGroups(): FailureGroup[] {
+    return this.#state.store.retries.groups();
   }
 
   /** The attempts by worker, the most failures first. */
@@ -427,8 +436,8 @@ export class DemandQueue {
 
   tally(): QueueTally {
     const { added, done, failed } = this.#state.counters;
-    const { ready: waiting, leased: running } = this.#state.store.counts();
-    return { added, done, failed, waiting, running };
+    const { ready: waiting, leased: running, delayed } = this.#state.store.counts();
+    return { added, done, failed, waiting, running, delayed };
   }
 
   /**

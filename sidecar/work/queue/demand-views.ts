@@ -19,6 +19,7 @@ const maxCodeLength = 64;
 export function demandReport(state: DemandState, nowMs: number): DemandReport {
   const { store, options } = state;
   const schedules = state.schedules.statuses().map(scheduleReport);
+  const failing = store.retries.failing(store.pendingItems, nowMs);
   return {
     name: state.name,
     request: state.contract.request,
@@ -33,6 +34,7 @@ export function demandReport(state: DemandState, nowMs: number): DemandReport {
       .map((provider) => providerReport(state, provider)),
     progress: longestProgress(state, nowMs),
     fullRefusals: formatFullRefusals(state, nowMs),
+    ...(failing && { failing: { ...failing, code: oneLine(failing.code, maxCodeLength) } }),
     lastDead: lastDeadOf(store, nowMs),
     deadDropped: formatDeadDropped(store, nowMs),
     ...(state.removed && { droppedInSeconds: Math.max(0, state.removedUntilMs - nowMs) / 1_000 }),

@@ -15,13 +15,13 @@ const maxScannedItems = 10_000;
 /** An item is found if it matches all given fields. */
 export interface ItemSearch {
   readonly state?: ItemState | undefined;
-  /** Any key. An item in a final state has only its idempotency key and ordering key. */
+  /** Any key. */
   readonly key?: string | undefined;
   /** The code of its failure. */
   readonly code?: string | undefined;
   /** The node id of a worker that has run one of its last attempts. */
   readonly worker?: string | undefined;
-  /** A key or a code. */
+  /** A key, the name of a Demand, the end of a ticket, or a part of an error in any case. */
   readonly search?: string | undefined;
   /** Only items that are older than this. */
   readonly after?: Age | undefined;
@@ -37,6 +37,7 @@ export interface FoundItems<Q> {
 /** One index, and the newest of its items that has not been looked at. */
 interface Source<Q> {
   readonly owner: Q;
+  readonly queue: DemandQueue;
   readonly rest: Iterator<KnownItem, undefined>;
   item: KnownItem;
   heapIndex: number;
@@ -59,16 +60,18 @@ export function searchItems<Q>(
     for (const state of search.state === undefined ? itemStates : [search.state]) {
       const rest = queue.olderThan(state, after);
       const item = rest.next().value;
-      if (item !== undefined) sources.put({ owner, rest, item, heapIndex: -1 });
+      if (item !== undefined) sources.put({ owner, queue, rest, item, heapIndex: -1 });
     }
   }
   const items: FoundItems<Q>["items"][number][] = [];
+  const hasText = search.search === undefined ? () => true : textMatcher(search.search);
   let next: Age | undefined;
   for (let scanned = 0; scanned < maxScannedItems && items.length < search.limit; scanned++) {
     const source = sources.peek();
     if (source === undefined) break;
     next = source.item;
-    if (matches(source.item, search)) items.push({ owner: source.owner, age: source.item });
+    const isFound = matches(source.item, search) && hasText(source.item, source.queue);
+    if (isFound) items.push({ owner: source.owner, age: source.item });
     const older = source.rest.next().value;
     source.item = older ?? source.item;
     if (older === undefined) sources.remove(source);
@@ -77,16 +80,30 @@ export function searchItems<Q>(
   return { items, next: sources.size === 0 ? undefined : next };
 }
 
-function matches(item: KnownItem, { key, code, worker, search }: ItemSearch): boolean {
+function matches(item: KnownItem, { key, code, worker }: ItemSearch): boolean {
   return (
     (key === undefined || hasKey(item, key)) &&
     (code === undefined || failureOf(item)?.code === code) &&
-    (search === undefined || hasKey(item, search) || failureOf(item)?.code === search) &&
     (worker === undefined || lastAttempts(item, 0).some((it) => it.worker === worker))
   );
 }
 
+function textMatcher(text: string): (item: KnownItem, queue: DemandQueue) => boolean {
+  const lowered = text.toLowerCase();
+  // The console shows the last 10 characters of a ticket, after an ellipsis.
+  const ticketEnd = /^(?:…|\.{3})?([-\w]{8,})$/.exec(text)?.[1];
+  return (item, queue) => {
+    if (queue.name === text || hasKey(item, text)) return true;
+    if (ticketEnd !== undefined && queue.item(item.sequence)?.ticket.endsWith(ticketEnd))
+      return true;
+    const failure = failureOf(item);
+    return (
+      failure !== undefined && `${failure.code} ${failure.message}`.toLowerCase().includes(lowered)
+    );
+  };
+}
+
 function hasKey(item: KnownItem, key: string): boolean {
   if (item.idempotencyKey === key || item.orderingKey === key) return true;
-  return "fairnessKey" in item && (item.fairnessKey === key || item.uniqueKey === key);
+  return item.fairnessKey === key || item.uniqueKey === key;
 }

@@ -101,6 +101,7 @@ export class Settler {
     const { retry } = at.options;
     const final = attempt.error?.retryable === false || item.failed >= retry.maxAttempts;
     if (!final) {
+      this.#store.retries.countFailure(item, at.nowMs);
       const waitMs = attempt.delayMs ?? backoffMs(retry.backoff, item.failed, this.#random);
       item.isRetryDelay = true;
       this.#store.requeue(item, at.nowMs + waitMs, at.nowMs);

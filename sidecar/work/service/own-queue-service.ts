@@ -3,7 +3,7 @@
  * command line queries each pod and merges the responses. All times are Unix time.
  */
 import type { Refusal, Result } from "../../refusals/refusal.ts";
-import type { DeadGroup, WorkerCount } from "../items/failure-counts.ts";
+import type { FailureGroup, WorkerCount } from "../items/failure-counts.ts";
 import type { ItemSearch } from "../queue/item-search.ts";
 import type { Attempt } from "../core/item.ts";
 import type { HistoryStep } from "../items/queue-history.ts";
@@ -12,11 +12,12 @@ import type { ItemState, ItemInfo } from "./work-service.ts";
 export interface QueueActivity {
   readonly demand: string;
   readonly steps: readonly HistoryStep[];
-  readonly failures: readonly DeadGroup[];
+  readonly failures: readonly FailureGroup[];
+  readonly retries: readonly FailureGroup[];
   readonly workers: readonly WorkerCount[];
 }
 
-/** An item without its payloads. cli/inspect/queue-reports.ts describes the fields. */
+/** An item without its result. cli/inspect/queue-reports.ts describes the fields. */
 export interface ItemRow {
   readonly ticket: string;
   readonly demand: string;
@@ -31,6 +32,8 @@ export interface ItemRow {
   readonly worker: string | undefined;
   readonly code: string | undefined;
   readonly message: string | undefined;
+  readonly waitsForRetry: boolean;
+  readonly preview: string | undefined;
 }
 
 export type AttemptRow = Omit<Attempt, "startedAtMs" | "message"> & {
@@ -63,7 +66,7 @@ export interface OwnQueueService {
   list(query: RowQuery): Result<RowPage>;
   /** Refusals: UNKNOWN_TICKET, OUTCOME_DROPPED, and QUEUE_LOST if another pod may have the item. */
   item(ticket: string): Result<ItemRow & { readonly attempts: readonly AttemptRow[] }>;
-  /** The item, with its request even if it is open. The refusals are those of `item`. */
+  /** The item, with what the queue has of its request. The refusals are those of `item`. */
   withPayloads(ticket: string): Result<ItemInfo>;
   /** Ignores the tickets whose items may be at another pod. */
   change(action: ItemAction, tickets: readonly string[]): Promise<ItemChanges>;

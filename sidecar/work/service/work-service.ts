@@ -25,10 +25,12 @@ export interface ClockReadings {
 
 /** Selects the dead items of a Demand that match all given fields. */
 export interface DeadItemsQuery {
+  /** `delayed` makes a redrive select the items that wait for a retry instead. */
+  readonly state?: "dead" | "delayed";
   readonly tickets?: readonly string[];
   /** The code of the outcome. */
   readonly code?: string;
-  /** The minimum time since the item died. */
+  /** The minimum time since the item died, or its last attempt failed. */
   readonly olderThanMs?: number;
   /** 0 to 1,000. The items that have been dead longest are selected first. */
   readonly limit: number;
@@ -42,6 +44,11 @@ export interface DeadItemsResult {
   readonly left: number;
   /** See `ItemsPage.pod`. */
   readonly pod?: string;
+}
+
+export interface LiftedHolds extends Pick<ItemsPage, "pod"> {
+  /** The number of fairness keys that were held. */
+  readonly lifted: number;
 }
 
 /** Whether a call goes to the primary of a replicated queue, or stays at this pod. */
@@ -171,8 +178,8 @@ export interface ProducerService {
   /** Idempotent. The refusals are those of `item`, and ALREADY_ENDED. */
   cancel(ticket: string): Promise<Result<ItemInfo>>;
   /**
-   * Starts the next run of a dead item. The refusals are those of `item`, QUEUE_FULL, DRAINING, and
-   * INVALID_ARGUMENT if the item is not dead.
+   * Starts the next run of a dead item, or ends the delay of a delayed one. The refusals are those
+   * of `item`, QUEUE_FULL, DRAINING, and INVALID_ARGUMENT in any other state.
    */
   redrive(ticket: string): Promise<Result<ItemInfo>>;
   /**
@@ -185,6 +192,15 @@ export interface ProducerService {
     query: DeadItemsQuery,
     scope: QueueScope,
   ): Promise<Result<DeadItemsResult>>;
+  /**
+   * Ends holds that workers have set. Refusals: UNKNOWN_DEMAND, QUEUE_AWAY.
+   * @param fairnessKey is empty for the items without one. If undefined, all holds end.
+   */
+  liftHolds(
+    demand: string,
+    fairnessKey: string | undefined,
+    scope: QueueScope,
+  ): Promise<Result<LiftedHolds>>;
   /**
    * Subscribes to the outcomes of a Demand. With `afterId`, the retained outcomes after that event
    * are replayed first.

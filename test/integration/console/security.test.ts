@@ -36,6 +36,8 @@ const changes = (): ConsoleCall[] =>
   Object.entries({
     "change-items": { action: "cancel", tickets: [ticket] },
     "redrive-code": { demand: "thumbnails", code: "BAD", limit: 1 },
+    "run-retries": { demand: "thumbnails" },
+    "lift-holds": { demand: "thumbnails" },
     "end-sessions": { tier: "carts", tag: "a" },
   }).map(([name, body]) => ({ method: "POST", path: `/api/${name}`, body: JSON.stringify(body) }));
 

@@ -109,8 +109,11 @@ const attempts: readonly Situation[] = [
   {
     name: "failing",
     what: "The program fails most attempts.",
-    says: { alert: "SpillwayAttemptsFailing" },
-    next: "`spillway explain -n NAMESPACE TICKET` shows the error. An item is given up after `retry.maxAttempts`.",
+    says: {
+      status: ["ATTEMPTS_FAILING", "fail, most often with"],
+      alert: "SpillwayAttemptsFailing",
+    },
+    next: "`spillway items -n NAMESPACE DEMAND --state delayed` shows the errors. Correct the cause, then run `spillway redrive -n NAMESPACE DEMAND --state delayed --all`.",
     reproducedBy: "pods",
   },
   {

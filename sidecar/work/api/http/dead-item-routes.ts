@@ -1,5 +1,6 @@
-/** The routes that redrive or discard many dead items of a Demand in one call. */
+/** The routes that redrive or discard many items of a Demand in one call, or lift its holds. */
 import type { FastifyInstance } from "fastify";
+import { maxKeyLength } from "../../../../runtime/pure/item-key.ts";
 import { parseDurationField } from "../../../http/bodies/duration-field.ts";
 import { jsonResponse, problemResponses } from "../../../http/bodies/response-schemas.ts";
 import type { WorkContext } from "./work-context.ts";
@@ -12,6 +13,7 @@ import { ticketSchema, coveredPodSchema } from "./item-schemas.ts";
 interface DeadItemsRoute {
   Params: { demand: string };
   Body: {
+    readonly state?: "dead" | "delayed";
     readonly tickets?: readonly string[];
     readonly code?: string;
     readonly olderThan?: string;
@@ -19,24 +21,24 @@ interface DeadItemsRoute {
   };
 }
 
-const bodySchema = closedObject({
+const filters = {
   tickets: {
     type: "array",
     minItems: 1,
     maxItems: apiLimits.deadItems,
     items: ticketSchema,
-    description: "Only these items. Items that are not dead are not changed.",
+    description: "Only these items. Those in another state are not changed.",
   },
   code: {
     type: "string",
     minLength: 1,
     maxLength: 64,
-    description: "Only items with this code in the outcome, for example `ATTEMPTS_EXHAUSTED`.",
+    description: "Only items whose last error has this code, for example `ATTEMPTS_EXHAUSTED`.",
   },
   olderThan: {
     type: "string",
     maxLength: 64,
-    description: "Only items that have been dead for at least this long, for example 1h.",
+    description: "Only items that failed at least this long ago, for example 1h.",
   },
   limit: {
     type: "integer",
@@ -44,7 +46,15 @@ const bodySchema = closedObject({
     maximum: apiLimits.deadItems,
     description: `Most items to change. 0 only counts them. Default: ${String(apiLimits.defaultPageItems)}, or all of \`tickets\`.`,
   },
-});
+} as const;
+
+const stateSchema = {
+  type: "string",
+  enum: ["dead", "delayed"],
+  description:
+    "Default: `dead`. With `delayed`, the items that wait for a retry run now. A producer's delay " +
+    "is not cut.",
+} as const;
 
 const count = { type: "integer", minimum: 0 } as const;
 
@@ -72,7 +82,10 @@ function deadItemsRoute(app: FastifyInstance, context: WorkContext, spec: DeadIt
       description,
       params: closedObject({ demand: nameSchema }, ["demand"]),
       // A discard cannot be undone, so an empty body is refused.
-      body: action === "discard" ? { ...bodySchema, minProperties: 1 } : bodySchema,
+      body:
+        action === "discard"
+          ? { ...closedObject(filters), minProperties: 1 }
+          : closedObject({ state: stateSchema, ...filters }),
       response: {
         200: jsonResponse(`How many items were ${done}, and how many matching ones are left.`, {
           type: "object",
@@ -87,11 +100,12 @@ function deadItemsRoute(app: FastifyInstance, context: WorkContext, spec: DeadIt
       },
     },
     handler: async (request, reply) => {
-      const { tickets, code, olderThan, limit } = request.body;
+      const { state, tickets, code, olderThan, limit } = request.body;
       const olderThanMs = parseDurationField(olderThan, "olderThan");
       if (!olderThanMs.ok) return sendProblem(reply, olderThanMs.refusal);
       const query = {
         limit: limit ?? tickets?.length ?? apiLimits.defaultPageItems,
+        state,
         tickets,
         code,
         olderThanMs: olderThanMs.value,
@@ -113,7 +127,7 @@ export function redriveItemsRoute(
     action: "redrive",
     done: "redriven",
     scope,
-    summary: "Tries dead items again. The oldest go first.",
+    summary: "Tries dead items again, or runs retries now. The oldest go first.",
     description:
       "The call stops at `limit`, or when the queue is full. Repeat it while `left` is above 0. " +
       onePodNote,
@@ -130,5 +144,37 @@ export function discardItemsRoute(app: FastifyInstance, context: WorkContext): v
       "Their requests and outcomes are deleted too. Their tickets then answer " +
       "`OUTCOME_DROPPED`. Send at least one field, so that nothing is deleted by mistake. " +
       onePodNote,
+  });
+}
+
+export function liftHoldsRoute(
+  app: FastifyInstance,
+  context: WorkContext,
+  scope: QueueScope,
+): void {
+  const description = "Only this key. The empty string means the items without one. Default: all.";
+  app.route<{ Params: { demand: string }; Body: { readonly fairnessKey?: string } }>({
+    method: "POST",
+    url: "/v1/demands/:demand/lift-holds",
+    schema: {
+      tags: ["Work, producer side"],
+      operationId: "liftHolds",
+      summary: "Ends the holds that workers have put on fairness keys with `holdKey`.",
+      description: onePodNote,
+      params: closedObject({ demand: nameSchema }, ["demand"]),
+      body: closedObject({ fairnessKey: { type: "string", maxLength: maxKeyLength, description } }),
+      response: {
+        200: jsonResponse("How many keys were held.", {
+          type: "object",
+          required: ["lifted"],
+          properties: { lifted: count, pod: coveredPodSchema },
+        }),
+        ...problemResponses("UNKNOWN_DEMAND", "QUEUE_AWAY"),
+      },
+    },
+    handler: async ({ params, body }, reply) => {
+      const result = await context.node.work.liftHolds(params.demand, body.fairnessKey, scope);
+      return result.ok ? reply.send(result.value) : sendProblem(reply, result.refusal);
+    },
   });
 }

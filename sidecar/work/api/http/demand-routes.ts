@@ -84,6 +84,15 @@ const demandSchema = {
       ...text,
       description: "How many items were refused in the last 5 minutes because the queue was full.",
     },
+    failing: {
+      type: "object",
+      description:
+        "Only while attempts keep failing: the most common `code`, and the number of items that " +
+        "wait for a retry. `failed` counts up to 100 retried attempts of the last minute, and " +
+        "`done` the results since the first of them.",
+      required: ["code", "retrying", "failed", "done"],
+      properties: { code: text, retrying: number, failed: number, done: number },
+    },
     lastDead: {
       type: "object",
       description: "The item that was given up last, if that was in the last 5 minutes.",

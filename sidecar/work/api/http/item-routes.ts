@@ -272,7 +272,10 @@ function redriveRoute(app: FastifyInstance, context: WorkContext): void {
     schema: {
       ...tag,
       operationId: "redriveItem",
-      summary: "Tries a dead item again. It keeps its ticket, and gets all its attempts again.",
+      summary: "Tries a dead item again, or runs a delayed one now. It keeps its ticket.",
+      description:
+        "A dead item gets all its attempts again. A delayed one continues with those that it " +
+        "has left, whether it waits for a retry or for its producer's delay.",
       params: ticketParams,
       response: {
         200: itemResponse,

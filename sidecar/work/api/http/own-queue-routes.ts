@@ -4,12 +4,14 @@
  */
 import type { FastifyInstance, FastifyReply } from "fastify";
 import type { ResolvedContract } from "../../../contract/contract.ts";
+import { excerptText } from "../../../contract/payload-excerpt.ts";
 import { jsonMediaType } from "../../../http/bodies/media-type.ts";
 import { sendProblem } from "../../../http/problems/problem.ts";
 import { sendWithinBudget } from "../../../http/server/program-budget.ts";
 import { notConfigured, type Result } from "../../../refusals/refusal.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
 import { maxKeyLength } from "../../../../runtime/pure/item-key.ts";
+import { maxExcerptBytes } from "../../core/limits.ts";
 import { historyLayout } from "../../items/queue-history.ts";
 import type { ItemAction, OwnQueueService, RowQuery } from "../../service/own-queue-service.ts";
 import { payloadBytesOf } from "./item-json.ts";
@@ -83,13 +85,14 @@ function payloadsRoute(app: FastifyInstance, context: OwnQueuesContext): void {
     const { work, ownQueues } = context.node;
     const found = ownQueues?.withPayloads(call.params.ticket);
     if (found?.ok !== true) return sendProblem(reply, found?.refusal ?? notConfigured);
-    const { demand, request, outcome } = found.value;
+    const { demand, state, request, outcome } = found.value;
+    const isCut = outcome !== undefined && state !== "dead" && request?.length === maxExcerptBytes;
     const contract = work.contractOf("demand", demand);
     const result = outcome?.kind === "result" ? outcome.result : undefined;
     return sendWithinBudget(reply.type(jsonMediaType), context, payloadBytesOf(found.value), () =>
       Buffer.from(
         JSON.stringify({
-          request: request && payloadText(request, contract?.request),
+          request: request && (isCut ? cutText : payloadText)(request, contract?.request),
           result: result && payloadText(result, contract?.response),
         }),
       ),
@@ -108,6 +111,12 @@ function payloadText(payload: Uint8Array, codec: ResolvedContract["request"] | u
     text: shown.toString(json?.ok === true ? "utf8" : "base64"),
     isTruncated: shown.length < bytes.length,
   };
+}
+
+function cutText(start: Uint8Array, codec: ResolvedContract["request"] | undefined): object {
+  const text = codec && excerptText(start, codec);
+  const shown = text === undefined ? payloadText(start, undefined) : { encoding: "json", text };
+  return { ...shown, isTruncated: true };
 }
 
 async function respond(

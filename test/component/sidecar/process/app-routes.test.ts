@@ -11,6 +11,7 @@ const routes = [
   ["DELETE", "/v1/items/t1", "/v1/items/:ticket"],
   ["POST", "/v1/items/t1/redrive", "/v1/items/:ticket/redrive"],
   ["POST", "/v1/demands/pictures/redrive", "/v1/demands/:demand/redrive"],
+  ["POST", "/v1/demands/pictures/lift-holds", "/v1/demands/:demand/lift-holds"],
   ["POST", "/v1/demands/pictures/discard", "/v1/demands/:demand/discard"],
   ["GET", "/v1/demands", "/v1/demands"],
   ["GET", "/v1/demands/pictures", "/v1/demands/:demand"],

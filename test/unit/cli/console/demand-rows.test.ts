@@ -31,7 +31,7 @@ const queues = queuesByDemand(sidecars).get("d") ?? [];
 function activity(...workers: [id: string, attempts: number, failed: number][]): ReportedActivity {
   const rows = workers.map(([id, attempts, failed]) => ({ id, attempts, failed }));
   const counted = rows.map((row) => ({ ...row, capability: "c", runMs: 100 }));
-  const own = { demand: "d", steps: [], failures: [], workers: counted };
+  const own = { demand: "d", steps: [], failures: [], retries: [], workers: counted };
   return { stepMs: 30_000, bucketsMs: [], queues: [own] };
 }
 

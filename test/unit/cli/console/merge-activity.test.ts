@@ -13,12 +13,21 @@ import type {
 const stepMs = 30_000;
 
 function step(index: number, fields: Partial<ReportedStep> = {}): ReportedStep {
-  const counts = { added: 0, done: 0, failed: 0, waiting: 0, running: 0, waited: [], ran: [] };
+  const counts = {
+    added: 0,
+    done: 0,
+    failed: 0,
+    waiting: 0,
+    running: 0,
+    delayed: 0,
+    waited: [],
+    ran: [],
+  };
   return { startAtMs: index * stepMs, durationMs: stepMs, ...counts, ...fields };
 }
 
 function pod(queue: Partial<ReportedQueueActivity>): ReportedActivity {
-  const queues = [{ demand: "d", steps: [], failures: [], workers: [], ...queue }];
+  const queues = [{ demand: "d", steps: [], failures: [], retries: [], workers: [], ...queue }];
   return { stepMs, bucketsMs: [10, 100, 1_000], queues };
 }
 

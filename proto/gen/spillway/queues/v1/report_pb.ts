@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/report.proto.
  */
 export const file_spillway_queues_v1_report: GenFile = /*@__PURE__*/
-  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcmVwb3J0LnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEiugYKDERlbWFuZFJlcG9ydBIMCgRuYW1lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSLgoGY291bnRzGAQgASgLMh4uc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1Db3VudHMSHAoUb2xkZXN0X3JlYWR5X3NlY29uZHMYBSABKAESGQoRZGVzaXJlZF9wcm92aWRlcnMYBiABKA0SFQoNbWF4X3Byb3ZpZGVycxgHIAEoDRIPCgdkZWZpY2l0GAggASgNEjUKCXByb3ZpZGVycxgJIAMoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm92aWRlclJlcG9ydBI0Cghwcm9ncmVzcxgKIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm9ncmVzc1JlcG9ydBIaCg1mdWxsX3JlZnVzYWxzGAsgASgJSACIAQESLwoJbGFzdF9kZWFkGAwgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkxhc3REZWFkEhkKDGRlYWRfZHJvcHBlZBgNIAEoCUgBiAEBEh8KEmRyb3BwZWRfaW5fc2Vjb25kcxgOIAEoAUgCiAEBEjoKC3JlcGxpY2F0aW9uGA8gASgLMiUuc3BpbGx3YXkucXVldWVzLnYxLlJlcGxpY2F0aW9uUmVwb3J0EhgKC2lzX3N0b3BwaW5nGBAgASgISAOIAQESMQoHbGltaXRlZBgRIAEoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5MaW1pdGVkSXRlbXMSNQoJc2NoZWR1bGVzGBIgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlNjaGVkdWxlUmVwb3J0EhYKCXVzZXNfa2V5cxgTIAEoCEgEiAEBEjIKBnJlY2VudBgUIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlbnRBY3Rpdml0eRIOCgZwYXVzZWQYFSABKAhCEAoOX2Z1bGxfcmVmdXNhbHNCDwoNX2RlYWRfZHJvcHBlZEIVChNfZHJvcHBlZF9pbl9zZWNvbmRzQg4KDF9pc19zdG9wcGluZ0IMCgpfdXNlc19rZXlzInwKCkl0ZW1Db3VudHMSDQoFcmVhZHkYASABKA0SDgoGbGVhc2VkGAIgASgNEg8KB2RlbGF5ZWQYAyABKA0SDAoEZG9uZRgEIAEoDRIMCgRkZWFkGAUgASgNEhEKCWNhbmNlbGxlZBgGIAEoDRIPCgdleHBpcmVkGAcgASgNIlwKDlByb3ZpZGVyUmVwb3J0EgoKAmlkGAEgASgJEg4KBmxlYXNlZBgCIAEoDRIOCgZjcmVkaXQYAyABKAESEwoGcnR0X21zGAQgASgBSACIAQFCCQoHX3J0dF9tcyJcCg5Qcm9ncmVzc1JlcG9ydBIMCgR0ZXh0GAEgASgJEhMKC2FnZV9zZWNvbmRzGAIgASgBEg4KBnRpY2tldBgDIAEoCRIXCg9ydW5uaW5nX3NlY29uZHMYBCABKAEiPQoITGFzdERlYWQSDgoGdGlja2V0GAEgASgJEgwKBGNvZGUYAiABKAkSEwoLYWdlX3NlY29uZHMYAyABKAEi/QEKEVJlcGxpY2F0aW9uUmVwb3J0EgwKBHJvbGUYASABKAkSEQoEdGVybRgCIAEoAUgAiAEBEhQKB3ByaW1hcnkYAyABKAlIAYgBARITCgZiYWNrdXAYBCABKAlIAogBARIZCgxpc19yZWR1bmRhbnQYBSABKAhIA4gBARIXCgppc19zdGFsbGVkGAYgASgISASIAQESGAoLY291bnRzX2Zyb20YByABKAlIBYgBAUIHCgVfdGVybUIKCghfcHJpbWFyeUIJCgdfYmFja3VwQg8KDV9pc19yZWR1bmRhbnRCDQoLX2lzX3N0YWxsZWRCDgoMX2NvdW50c19mcm9tIikKDExpbWl0ZWRJdGVtcxINCgVpdGVtcxgBIAEoDRIKCgJieRgCIAMoCSK3AQoOU2NoZWR1bGVSZXBvcnQSDAoEbmFtZRgBIAEoCRIMCgRjcm9uGAIgASgJEhEKCXRpbWVfem9uZRgDIAEoCRINCgVhZGRlZBgEIAEoARIPCgdza2lwcGVkGAUgASgBEhMKBnRpY2tldBgGIAEoCUgAiAEBEhEKBGxhc3QYByABKAlIAYgBARIRCgRuZXh0GAggASgJSAKIAQFCCQoHX3RpY2tldEIHCgVfbGFzdEIHCgVfbmV4dCJsCg5SZWNlbnRBY3Rpdml0eRIXCg9kb25lX3Blcl9zZWNvbmQYASABKAESGQoRZmFpbGVkX3Blcl9zZWNvbmQYAiABKAESDQoFdHJlbmQYAyADKA0SFwoPbGFzdF9zdGVwX2F0X21zGAQgASgBYgZwcm90bzM");
+  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcmVwb3J0LnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEi7AYKDERlbWFuZFJlcG9ydBIMCgRuYW1lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSLgoGY291bnRzGAQgASgLMh4uc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1Db3VudHMSHAoUb2xkZXN0X3JlYWR5X3NlY29uZHMYBSABKAESGQoRZGVzaXJlZF9wcm92aWRlcnMYBiABKA0SFQoNbWF4X3Byb3ZpZGVycxgHIAEoDRIPCgdkZWZpY2l0GAggASgNEjUKCXByb3ZpZGVycxgJIAMoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm92aWRlclJlcG9ydBI0Cghwcm9ncmVzcxgKIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm9ncmVzc1JlcG9ydBIaCg1mdWxsX3JlZnVzYWxzGAsgASgJSACIAQESLwoJbGFzdF9kZWFkGAwgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkxhc3REZWFkEhkKDGRlYWRfZHJvcHBlZBgNIAEoCUgBiAEBEh8KEmRyb3BwZWRfaW5fc2Vjb25kcxgOIAEoAUgCiAEBEjoKC3JlcGxpY2F0aW9uGA8gASgLMiUuc3BpbGx3YXkucXVldWVzLnYxLlJlcGxpY2F0aW9uUmVwb3J0EhgKC2lzX3N0b3BwaW5nGBAgASgISAOIAQESMQoHbGltaXRlZBgRIAEoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5MaW1pdGVkSXRlbXMSNQoJc2NoZWR1bGVzGBIgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlNjaGVkdWxlUmVwb3J0EhYKCXVzZXNfa2V5cxgTIAEoCEgEiAEBEjIKBnJlY2VudBgUIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlbnRBY3Rpdml0eRIOCgZwYXVzZWQYFSABKAgSMAoHZmFpbGluZxgeIAEoCzIfLnNwaWxsd2F5LnF1ZXVlcy52MS5GYWlsaW5nV29ya0IQCg5fZnVsbF9yZWZ1c2Fsc0IPCg1fZGVhZF9kcm9wcGVkQhUKE19kcm9wcGVkX2luX3NlY29uZHNCDgoMX2lzX3N0b3BwaW5nQgwKCl91c2VzX2tleXMiSwoLRmFpbGluZ1dvcmsSDAoEY29kZRgBIAEoCRIQCghyZXRyeWluZxgCIAEoDRIOCgZmYWlsZWQYAyABKA0SDAoEZG9uZRgEIAEoDSJ8CgpJdGVtQ291bnRzEg0KBXJlYWR5GAEgASgNEg4KBmxlYXNlZBgCIAEoDRIPCgdkZWxheWVkGAMgASgNEgwKBGRvbmUYBCABKA0SDAoEZGVhZBgFIAEoDRIRCgljYW5jZWxsZWQYBiABKA0SDwoHZXhwaXJlZBgHIAEoDSJcCg5Qcm92aWRlclJlcG9ydBIKCgJpZBgBIAEoCRIOCgZsZWFzZWQYAiABKA0SDgoGY3JlZGl0GAMgASgBEhMKBnJ0dF9tcxgEIAEoAUgAiAEBQgkKB19ydHRfbXMiXAoOUHJvZ3Jlc3NSZXBvcnQSDAoEdGV4dBgBIAEoCRITCgthZ2Vfc2Vjb25kcxgCIAEoARIOCgZ0aWNrZXQYAyABKAkSFwoPcnVubmluZ19zZWNvbmRzGAQgASgBIj0KCExhc3REZWFkEg4KBnRpY2tldBgBIAEoCRIMCgRjb2RlGAIgASgJEhMKC2FnZV9zZWNvbmRzGAMgASgBIv0BChFSZXBsaWNhdGlvblJlcG9ydBIMCgRyb2xlGAEgASgJEhEKBHRlcm0YAiABKAFIAIgBARIUCgdwcmltYXJ5GAMgASgJSAGIAQESEwoGYmFja3VwGAQgASgJSAKIAQESGQoMaXNfcmVkdW5kYW50GAUgASgISAOIAQESFwoKaXNfc3RhbGxlZBgGIAEoCEgEiAEBEhgKC2NvdW50c19mcm9tGAcgASgJSAWIAQFCBwoFX3Rlcm1CCgoIX3ByaW1hcnlCCQoHX2JhY2t1cEIPCg1faXNfcmVkdW5kYW50Qg0KC19pc19zdGFsbGVkQg4KDF9jb3VudHNfZnJvbSIpCgxMaW1pdGVkSXRlbXMSDQoFaXRlbXMYASABKA0SCgoCYnkYAiADKAkitwEKDlNjaGVkdWxlUmVwb3J0EgwKBG5hbWUYASABKAkSDAoEY3JvbhgCIAEoCRIRCgl0aW1lX3pvbmUYAyABKAkSDQoFYWRkZWQYBCABKAESDwoHc2tpcHBlZBgFIAEoARITCgZ0aWNrZXQYBiABKAlIAIgBARIRCgRsYXN0GAcgASgJSAGIAQESEQoEbmV4dBgIIAEoCUgCiAEBQgkKB190aWNrZXRCBwoFX2xhc3RCBwoFX25leHQibAoOUmVjZW50QWN0aXZpdHkSFwoPZG9uZV9wZXJfc2Vjb25kGAEgASgBEhkKEWZhaWxlZF9wZXJfc2Vjb25kGAIgASgBEg0KBXRyZW5kGAMgAygNEhcKD2xhc3Rfc3RlcF9hdF9tcxgEIAEoAWIGcHJvdG8z");
 
 /**
  * A Demand at one pod. Only the primary has its numbers.
@@ -153,6 +153,13 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
    * @generated from field: bool paused = 21;
    */
   paused: boolean;
+
+  /**
+   * Absent while the work is healthy. A stray failure does not set it.
+   *
+   * @generated from field: spillway.queues.v1.FailingWork failing = 30;
+   */
+  failing?: FailingWork | undefined;
 };
 
 /**
@@ -161,6 +168,48 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
  */
 export const DemandReportSchema: GenMessage<DemandReport> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_report, 0);
+
+/**
+ * Attempts that fail and are retried: sidecar/work/items/retries.ts.
+ *
+ * @generated from message spillway.queues.v1.FailingWork
+ */
+export type FailingWork = Message<"spillway.queues.v1.FailingWork"> & {
+  /**
+   * The most common error code.
+   *
+   * @generated from field: string code = 1;
+   */
+  code: string;
+
+  /**
+   * The items that wait for a retry.
+   *
+   * @generated from field: uint32 retrying = 2;
+   */
+  retrying: number;
+
+  /**
+   * The latest attempts that failed and got a retry: at most 100, of the last minute.
+   *
+   * @generated from field: uint32 failed = 3;
+   */
+  failed: number;
+
+  /**
+   * The items that were done since the first of these attempts.
+   *
+   * @generated from field: uint32 done = 4;
+   */
+  done: number;
+};
+
+/**
+ * Describes the message spillway.queues.v1.FailingWork.
+ * Use `create(FailingWorkSchema)` to create a new message.
+ */
+export const FailingWorkSchema: GenMessage<FailingWork> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_report, 1);
 
 /**
  * The items in each state. Those that have ended count while they are retained.
@@ -209,7 +258,7 @@ export type ItemCounts = Message<"spillway.queues.v1.ItemCounts"> & {
  * Use `create(ItemCountsSchema)` to create a new message.
  */
 export const ItemCountsSchema: GenMessage<ItemCounts> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 1);
+  messageDesc(file_spillway_queues_v1_report, 2);
 
 /**
  * A connected provider.
@@ -247,7 +296,7 @@ export type ProviderReport = Message<"spillway.queues.v1.ProviderReport"> & {
  * Use `create(ProviderReportSchema)` to create a new message.
  */
 export const ProviderReportSchema: GenMessage<ProviderReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 2);
+  messageDesc(file_spillway_queues_v1_report, 3);
 
 /**
  * The progress that an application has reported for an item.
@@ -285,7 +334,7 @@ export type ProgressReport = Message<"spillway.queues.v1.ProgressReport"> & {
  * Use `create(ProgressReportSchema)` to create a new message.
  */
 export const ProgressReportSchema: GenMessage<ProgressReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 3);
+  messageDesc(file_spillway_queues_v1_report, 4);
 
 /**
  * The most recent dead item.
@@ -318,7 +367,7 @@ export type LastDead = Message<"spillway.queues.v1.LastDead"> & {
  * Use `create(LastDeadSchema)` to create a new message.
  */
 export const LastDeadSchema: GenMessage<LastDead> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 4);
+  messageDesc(file_spillway_queues_v1_report, 5);
 
 /**
  * A pod's part in a replicated queue, as far as that pod knows.
@@ -379,7 +428,7 @@ export type ReplicationReport = Message<"spillway.queues.v1.ReplicationReport"> 
  * Use `create(ReplicationReportSchema)` to create a new message.
  */
 export const ReplicationReportSchema: GenMessage<ReplicationReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 5);
+  messageDesc(file_spillway_queues_v1_report, 6);
 
 /**
  * The ready items that limits or held keys stop now.
@@ -405,7 +454,7 @@ export type LimitedItems = Message<"spillway.queues.v1.LimitedItems"> & {
  * Use `create(LimitedItemsSchema)` to create a new message.
  */
 export const LimitedItemsSchema: GenMessage<LimitedItems> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 6);
+  messageDesc(file_spillway_queues_v1_report, 7);
 
 /**
  * A schedule. Its counts survive a change of the primary.
@@ -469,7 +518,7 @@ export type ScheduleReport = Message<"spillway.queues.v1.ScheduleReport"> & {
  * Use `create(ScheduleReportSchema)` to create a new message.
  */
 export const ScheduleReportSchema: GenMessage<ScheduleReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 7);
+  messageDesc(file_spillway_queues_v1_report, 8);
 
 /**
  * The part of a queue's history that an overview of many queues needs.
@@ -509,5 +558,5 @@ export type RecentActivity = Message<"spillway.queues.v1.RecentActivity"> & {
  * Use `create(RecentActivitySchema)` to create a new message.
  */
 export const RecentActivitySchema: GenMessage<RecentActivity> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 8);
+  messageDesc(file_spillway_queues_v1_report, 9);
 

@@ -3,7 +3,7 @@ import { historyLayout, QueueHistory } from "../../../../../sidecar/work/items/q
 
 /** The start of a step. */
 const epochMs = 1_800_000_000_000;
-const idle = { added: 0, done: 0, failed: 0, waiting: 0, running: 0 };
+const idle = { added: 0, done: 0, failed: 0, waiting: 0, running: 0, delayed: 0 };
 const noTimes = { waitedMs: [], ranMs: [] };
 
 test("steps are aligned to the wall clock, and show how much of each was observed", () => {
@@ -17,11 +17,15 @@ test("steps are aligned to the wall clock, and show how much of each was observe
 test("a step counts only its own events, and the depth carries over through empty steps", () => {
   const history = new QueueHistory(epochMs);
   history.record({ ...idle, added: 5, waiting: 5 }, noTimes, epochMs);
-  history.record({ added: 7, done: 2, failed: 1, waiting: 4, running: 1 }, noTimes, epochMs + 1);
+  history.record(
+    { added: 7, done: 2, failed: 1, waiting: 4, running: 1, delayed: 2 },
+    noTimes,
+    epochMs + 1,
+  );
   history.record({ ...idle, added: 8, done: 8, failed: 1 }, noTimes, epochMs + 60_000);
   expect(history.steps(epochMs + 60_000)).toMatchObject([
-    { added: 7, done: 2, failed: 1, waiting: 4, running: 1 },
-    { ...idle, waiting: 4, running: 1 },
+    { added: 7, done: 2, failed: 1, waiting: 4, running: 1, delayed: 2 },
+    { ...idle, waiting: 4, running: 1, delayed: 2 },
     { ...idle, added: 1, done: 6 },
   ]);
 });

@@ -40,6 +40,24 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
     expect(badCursor).toMatchObject({ refusal: { fieldPath: "query.cursor" } });
     expect(pods.warnings).toEqual([]);
   });
+
+  test("retries run now and holds are lifted, and a failover takes neither back", async () => {
+    const pods = await ReplicatedPods.start();
+    const pod = pods.role(role);
+    const failure = { kind: "fail", error: { ...error, retryable: true } } as const;
+    const tickets = [];
+    for (const how of [{ delayMs: 3_600_000 }, { delayMs: 3_600_000 }, { holdKeyMs: 3_600_000 }]) {
+      tickets.push(await pods.add(pod));
+      await pods.work({ ...failure, ...how });
+    }
+    expect(await pods.value(pod.work.redrive(tickets[0] ?? ""))).toMatchObject({ state: "ready" });
+    const all = pod.work.deadItems("echo", "redrive", { state: "delayed", limit: 9 }, "demand");
+    expect(await pods.value(all)).toEqual({ done: 1, left: 0 });
+    expect(await pods.value(pod.work.liftHolds("echo", "", "demand"))).toEqual({ lifted: 1 });
+    await pods.kill(pods.role("primary"));
+    const done = [await pods.work(), await pods.work(), await pods.work()];
+    expect(done.sort()).toEqual(tickets.sort());
+  });
 });
 
 describe("while the primary is cut off", () => {

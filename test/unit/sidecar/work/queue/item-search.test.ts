@@ -38,6 +38,19 @@ test("each filter finds its items, including finished ones, newest first", () =>
   expect(found({ worker: "second", key: "order-1" })).toEqual([dead]);
 });
 
+test("a text finds a short ticket, a part of an error, a Demand, and a finished item's key", () => {
+  const rig = new DemandRig();
+  const worker = rig.provider("worker", 2);
+  const done = rig.add({ fairnessKey: "customer-7" });
+  worker.complete();
+  const dead = rig.add();
+  worker.reject();
+  const end = rig.item(done).ticket.slice(-10);
+  const texts = [end, `…${end}`, "customer-7", "Did Not", "thumbs", "nothing-at-all"];
+  const found = texts.map((text) => search(rig, { search: text }).found);
+  expect(found).toEqual([[done], [done], [done], [dead], [dead, done], []]);
+});
+
 test("a search stops after 10,000 items, but finds a rare state beyond them at once", () => {
   const rig = new DemandRig({ queue: { maxItems: 20_000 } });
   const worker = rig.provider("worker", 2);

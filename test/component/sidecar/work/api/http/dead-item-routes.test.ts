@@ -44,6 +44,7 @@ describe("dead items of a demand", () => {
     [{ limit: 1_001 }, "limit"],
     [{ tickets: [] }, "tickets"],
     [{ ticket: "t1" }, "ticket"],
+    [{ state: "delayed" }, "state"],
     [{}, undefined],
   ])("are not changed by the invalid request %j", async (body, fieldPath) => {
     const fixture = await withDeadItems();

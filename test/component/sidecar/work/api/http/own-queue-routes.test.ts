@@ -7,7 +7,9 @@ import {
   fetchItem,
   fetchItems,
   fetchPayloads,
+  liftHolds,
   type OpsRequest,
+  redriveItems,
 } from "../../../../../../cli/inspect/index.ts";
 import { fetchDemands } from "../../../../../../cli/inspect/sidecar-report.ts";
 import { createMetrics, realTimers, silentLogger } from "../../../../../../runtime/index.ts";
@@ -44,6 +46,8 @@ function endpointOf(cluster: NodeCluster, { node }: ClusterNode, hasToken = true
   });
   onTestFinished(() => server.close());
   return {
+    name: "web",
+    nodeId: "web",
     async request({ method, path, body, needsToken, headers }: OpsRequest) {
       const response = await server.app.inject({
         ...{ method, url: path, ...(body !== undefined && { payload: body }) },
@@ -108,6 +112,22 @@ describe("without a token", () => {
     expect((await valueOf(fetchActivity(ops, { demand: "other" }))).queues).toEqual([]);
   });
 
+  test("the listener counts retries by code, runs them, and lifts holds", async () => {
+    const { cluster, web, settle } = await rig();
+    const ops = endpointOf(cluster, web, false);
+    const failure = { kind: "fail", error: { ...error, retryable: true } } as const;
+    await settle({ ...failure, delayMs: 600_000 });
+    const activity = await valueOf(fetchActivity(ops, { demand: "echo", steps: true }));
+    const retries = [{ code: "BAD", count: 1 }];
+    expect(activity.queues).toMatchObject([{ retries, steps: [{ delayed: 1 }] }]);
+    expect(JSON.stringify([activity, await fetchDemands(ops)])).not.toContain(error.message);
+    const all = { demand: "echo", code: "BAD", olderThan: undefined, limit: Infinity };
+    const { body } = await redriveItems([ops], { ...all, state: "delayed" });
+    expect(body).toEqual({ redriven: 1, left: 0, problems: [] });
+    await settle({ ...failure, holdKeyMs: 600_000 });
+    expect(await liftHolds([ops], { demand: "echo" })).toEqual({ lifted: 1, problems: [] });
+  });
+
   test("the listener does not list, show or change items", async () => {
     const { cluster, web, dead } = await rig();
     const ops = endpointOf(cluster, web, false);
@@ -156,7 +176,7 @@ describe("with a token", () => {
     expect(items).toMatchObject([
       { ticket: ready, state: "ready", attemptCount: 0 },
       { ticket: dead, state: "dead", worker: "worker", code: "BAD", message: "not a question" },
-      { ticket: done, state: "done", attemptCount: 2, orderingKey: "a&b=ü" },
+      { ticket: done, state: "done", attemptCount: 2, orderingKey: "a&b=ü", preview: '{"size":7}' },
     ]);
     expect(await valueOf(fetchItems(ops, { cursor: items[0]?.cursor, limit: 1 }))).toEqual({
       items: [items[1]],
@@ -174,17 +194,22 @@ describe("with a token", () => {
     }
   });
 
-  test("payloads are the request of an open or dead item, or the result", async () => {
+  test("payloads are the request, of a finished item its start, and the result", async () => {
     const { cluster, web, ops, done, dead, ready } = await rig();
     const json = (text: string) => ({ encoding: "json", text, isTruncated: false });
     for (const ticket of [dead, ready]) {
       expect(await valueOf(fetchPayloads(ops, ticket))).toEqual({ request: json('{"size":7}') });
     }
-    expect(await valueOf(fetchPayloads(ops, done))).toEqual({ result: json('{"size":5}') });
+    expect(await valueOf(fetchPayloads(ops, done))).toEqual({
+      request: json('{"size":7}'),
+      result: json('{"size":5}'),
+    });
     const invalid = await cluster.add(web, "echo", { request: Buffer.alloc(2_000_000, 0xff) });
     expect(await valueOf(fetchPayloads(ops, invalid))).toEqual({
       request: { encoding: "base64", text: "/".repeat(1_048_576), isTruncated: true },
     });
+    await web.node.demands.cancel(invalid);
+    expect((await valueOf(fetchPayloads(ops, invalid))).request?.isTruncated).toBe(true);
   });
 
   test("a change lists each changed or refused item, and no item of another pod", async () => {
@@ -200,6 +225,13 @@ describe("with a token", () => {
     await settle({ kind: "reject", error });
     expect(await change("discard")).toEqual({ changed: [dead], refused: [done, ready] });
     expect(await fetchItem(ops, dead)).toMatchObject({ code: "OUTCOME_DROPPED" });
+  });
+
+  test("a change cuts a producer's delay only for a single ticket", async () => {
+    const { cluster, web, ops, dead } = await rig();
+    const planned = await cluster.add(web, "echo", { delayMs: 600_000 });
+    expect((await valueOf(changeItems(ops, "redrive", [dead, planned]))).changed).toEqual([dead]);
+    expect((await valueOf(changeItems(ops, "redrive", [planned]))).changed).toEqual([planned]);
   });
 
   test("one call covers 500 Demands, and merges their items by age", async () => {
@@ -236,7 +268,7 @@ test("any pod names the pod that has an item, and shows its attempts to the appl
   expect(await fetchItem(endpointOf(cluster, other), done)).toMatchObject({ code: "QUEUE_LOST" });
 });
 
-test("attempts and dead counts survive a restart from the disk", async () => {
+test("attempts, keys, requests and dead counts survive a restart from the disk", async () => {
   const log = new WriteAheadLog(temporaryFolder(), silentLogger, 96 * 1_048_576);
   onTestFinished(() => log.close());
   const cluster = new NodeCluster();
@@ -249,7 +281,7 @@ test("attempts and dead counts survive a restart from the disk", async () => {
     { kind: "complete", result: request },
     { kind: "reject", error },
   ] as const) {
-    tickets.push(await written(cluster.add(web, "echo")));
+    tickets.push(await written(cluster.add(web, "echo", { request, fairnessKey: "ann" })));
     const pulled = await written(web.node.capabilities.pull("echo", { max: 1, waitMs: 60_000 }));
     await written(
       web.node.capabilities.settle(pulled.ok ? (pulled.value[0]?.lease ?? "") : "", how),
@@ -259,7 +291,7 @@ test("attempts and dead counts survive a restart from the disk", async () => {
   const ops = endpointOf(cluster, await cluster.start("web", spec));
   const items = await Promise.all(tickets.map((ticket) => valueOf(fetchItem(ops, ticket))));
   expect(items).toMatchObject([
-    { attempts: [{ worker: "web", end: "done" }] },
+    { attempts: [{ worker: "web", end: "done" }], fairnessKey: "ann", preview: '{"size":7}' },
     { attempts: [{ worker: "web", end: "failed", code: "BAD" }] },
   ]);
   expect((await valueOf(fetchActivity(ops))).queues).toMatchObject([

@@ -1,0 +1,129 @@
+import { describe, expect, test } from "vitest";
+import type { DeadSelection } from "../../../../../sidecar/work/queue/demand-events.ts";
+import { DemandRig } from "../../../../support/demand-rig.ts";
+import { recordsOf, restoreQueue } from "../../../../support/queue-steps.ts";
+
+const hourMs = 3_600_000;
+
+/** A queue whose worker takes one item for each call. */
+function queue() {
+  const rig = new DemandRig({ lease: { durationMs: 1_000 } }, { random: 0.999 });
+  const worker = rig.provider("worker");
+  const take = () => {
+    if (rig.queue.tally().waiting === 0) rig.add();
+    worker.credit(1);
+    worker.started();
+    return worker.lease();
+  };
+  const fail = (code: string, delayMs = hourMs): number => {
+    const lease = take();
+    worker.send({ case: "fail", value: { lease, delayMs, error: { code, retryable: true } } });
+    return Number(lease.sequence);
+  };
+  const times = (count: number, act: () => unknown) => Array.from({ length: count }, act);
+  const succeed = (count: number) => times(count, () => worker.complete(take()));
+  const run = (selection: Partial<DeadSelection> = {}) => {
+    const all = { state: "delayed", limit: 100, ...selection } as const;
+    const effects = rig.handle({ type: "deadItems", call: 0, action: "redrive", selection: all });
+    return effects.find((it) => it.type === "reply")?.reply;
+  };
+  const failing = () => rig.queue.report(rig.nowMs).failing;
+  return { rig, worker, take, fail, times, succeed, run, failing };
+}
+
+describe("failing work", () => {
+  test("is reported with its most common error while items wait, and until they are done", () => {
+    const { rig, fail, times, succeed, run, failing } = queue();
+    fail("OTHER");
+    times(4, () => fail("SMTP_DOWN"));
+    expect(failing()).toEqual({ code: "SMTP_DOWN", retrying: 5, failed: 5, done: 0 });
+    rig.elapse(hourMs / 2);
+    expect(failing()).toMatchObject({ code: "SMTP_DOWN", retrying: 5 });
+    run();
+    succeed(5);
+    expect(failing()).toBeUndefined();
+  });
+
+  test("is reported if every other attempt fails, and no longer once ten have succeeded", () => {
+    const { rig, fail, times, succeed, failing } = queue();
+    rig.add({ delayMs: hourMs });
+    times(20, () => [fail("FLAKY", 0), succeed(1)]);
+    expect(failing()).toEqual({ code: "FLAKY", retrying: 0, failed: 20, done: 20 });
+    succeed(9);
+    expect(failing()).toBeUndefined();
+  });
+
+  test("is one item that fails again and again, but not a stray failure", () => {
+    const { rig, fail, failing } = queue();
+    const reports = [1, 2, 3].map(() => (rig.elapse(10), fail("POISON", 10), failing()));
+    expect(reports).toMatchObject([undefined, undefined, { code: "POISON", retrying: 1 }]);
+  });
+
+  test("is not the rare failures of a busy queue", () => {
+    const { fail, times, succeed, failing } = queue();
+    times(8, () => [succeed(20), fail("RARE")]);
+    expect(failing()).toBeUndefined();
+  });
+});
+
+describe("items that wait for a retry", () => {
+  test("are grouped by code, also after a failover or a restart that has no leases", () => {
+    const { rig, fail, take } = queue();
+    rig.add({ delayMs: hourMs });
+    const [, , cancelled = 0] = ["A", "A", "A", "B"].map((code) => fail(code));
+    rig.cancel(cancelled);
+    take();
+    rig.elapse(1_000);
+    const groups = [
+      ["A", 2],
+      ["LEASE_LOST", 1],
+      ["B", 1],
+    ].map(([code, count]) => ({ code, count }));
+    const restarted = new DemandRig();
+    const records = recordsOf(rig.queue, rig.nowMs);
+    for (const { record } of records) record.lease = undefined;
+    restarted.queue.restore(records, rig.queue.numbers, rig.nowMs);
+    for (const { queue: it } of [rig, restoreQueue(rig, new DemandRig()), restarted]) {
+      expect(it.retryGroups()).toMatchObject(groups);
+    }
+  });
+
+  test("run by code or all at once, the oldest first, and a producer's delay stays", () => {
+    const { rig, fail, run } = queue();
+    const planned = rig.add({ delayMs: hourMs });
+    const [first, other, second] = ["A", "B", "A"].map((code) => (rig.elapse(1), fail(code)));
+    expect(run({ state: "dead" })).toMatchObject({ sequences: [] });
+    expect(run({ olderThanMs: 10 })).toMatchObject({ sequences: [] });
+    expect(run({ code: "A", limit: 1 })).toMatchObject({ sequences: [first], left: 1 });
+    expect(run({ sequences: new Set([planned]) })).toMatchObject({ sequences: [], left: 0 });
+    expect(run()).toMatchObject({ sequences: [other, second], left: 0 });
+    expect(rig.queue.tally()).toMatchObject({ waiting: 3, delayed: 1 });
+  });
+});
+
+test("a redrive by ticket ends any delay, and the item keeps its run and its attempts", () => {
+  const { rig, fail } = queue();
+  const [planned, failed] = [rig.add({ delayMs: hourMs }), fail("A")];
+  for (const sequence of [planned, failed]) rig.redrive(sequence);
+  expect(rig.item(planned).state).toBe("ready");
+  expect(rig.queue.record(failed, rig.nowMs)).toMatchObject({ state: "ready", run: 1, failed: 1 });
+});
+
+test("the hold of one key can be lifted, or all holds", () => {
+  const { rig, worker, take } = queue();
+  for (const options of [{ fairnessKey: "a" }, { fairnessKey: "b" }, { fairnessKey: "c" }, {}]) {
+    rig.add(options);
+    worker.fail(take(), { holdKeyMs: hourMs });
+  }
+  const steps = ["unknown", "a", "", undefined].map((fairnessKey) => {
+    const [effect] = rig.handle({ type: "liftHolds", call: 0, fairnessKey });
+    return [effect, rig.queue.report(rig.nowMs).limited?.items ?? 0];
+  });
+  const expected = [
+    [0, 4],
+    [1, 3],
+    [1, 2],
+    [2, 0],
+  ];
+  expect(steps).toMatchObject(expected.map(([count, held]) => [{ reply: { count } }, held]));
+});
