@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 from textwrap import dedent
 from typing import Any
 
@@ -124,8 +125,11 @@ class Rig:
         head = f"import spillway\nNAME = {self.name!r}\nCONTRACT = spillway.JsonContract(NAME)\n"
         if without:
             head = f"import sys\nsys.modules[{without!r}] = None\n{head}"
+        # A child that multiprocessing spawns imports the program from its file.
+        with NamedTemporaryFile("w", suffix=".py", dir=self.folder, delete=False) as file:
+            file.write(head + dedent(source))
         process = subprocess.Popen(
-            [sys.executable, "-u", "-c", head + dedent(source)],
+            [sys.executable, "-u", file.name],
             env=os.environ | {"SPILLWAY_SOCKET": socket},
             stdout=subprocess.PIPE,
             text=True,

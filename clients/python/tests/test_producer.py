@@ -1,15 +1,20 @@
 import asyncio
+import gc
 import threading
+import weakref
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from functools import partial
 from queue import SimpleQueue
 from typing import Any
 
 import pytest
 from google.protobuf.wrappers_pb2 import BytesValue, Int32Value, StringValue
-from rig import Rig, eventually, next_line
+from rig import WAIT_SECONDS, Rig, eventually
 
 import spillway
-from spillway import AddManyError, SpillwayError, _producer
+from spillway import AddManyError, SpillwayError, _producer, _stream
+from spillway._grpc import Call
 
 
 def echo(request: Any) -> Any:
@@ -65,7 +70,7 @@ def test_protobuf_messages_are_carried_and_other_types_are_refused(rig: Rig) -> 
         rig.demand(spillway.ProtobufContract(BytesValue, Int32Value)).add(BytesValue())
 
 
-def test_payloads_pass_the_limit_of_grpcio_and_batches_stay_below_the_sidecars(rig: Rig) -> None:
+def test_payloads_pass_the_windows_of_http2_and_batches_stay_below_the_limit(rig: Rig) -> None:
     rig.work(echo)
     demand, text = rig.demand(), "x" * 6 * 2**20
     with ThreadPoolExecutor(3) as pool:
@@ -299,21 +304,133 @@ def test_a_named_producer_gets_what_its_predecessor_has_not_handled(rig: Rig) ->
     assert handled.get() == "new"
 
 
-def test_forked_processes_use_the_demand_of_their_parent(rig: Rig) -> None:
+@pytest.mark.parametrize("key", ["idempotency_key", "unique_key"])
+def test_giving_up_on_an_add_cancels_no_item_that_another_add_shares(rig: Rig, key: str) -> None:
+    proxy = rig.proxy(rig.producer_socket)
+    demand: Any = spillway.AsyncDemand(rig.name, spillway.JsonContract(rig.name), socket=proxy.path)
+
+    async def main() -> None:
+        async with demand:
+            earlier = await demand.add(1, **{key: "earlier"})
+            proxy.drops_responses = True
+            adding = asyncio.gather(
+                demand.add(1, **{key: "earlier"}),
+                demand.add_many([2], **{key: "repeated"}),
+            )
+            await asyncio.to_thread(eventually, lambda: len(demand._producer()._pending) == 2)
+            adding.cancel()
+            await asyncio.wait([adding])
+            proxy.cut()
+            repeated = await demand.add(2, **{key: "repeated"})
+            await demand.add("behind any cancellation")
+            rig.work(echo)
+            assert [await earlier.result(), await repeated.result()] == [1, 2]
+
+    asyncio.run(main())
+
+
+def test_a_dropped_ticket_holds_no_memory_but_close_waits_for_its_item(rig: Rig) -> None:
+    demand = rig.demand()
+    entries = [weakref.ref(it._entry) for it in demand.add_many(range(20))]
+    kept = demand.add("kept")
+    eventually(lambda: not any(entry() for entry in entries))
+    kept.cancel()
+    kept.outcome()
+    seen: list[int] = []
+    rig.work(seen.append)
+    demand.close(WAIT_SECONDS)
+    assert len(seen) == 20
+
+
+def test_a_task_that_only_its_ticket_refers_to_gets_the_result(rig: Rig) -> None:
+    async def main() -> None:
+        async with rig.async_demand() as demand:
+            results: asyncio.Queue[int] = asyncio.Queue()
+
+            async def wait(ticket: spillway.AsyncTicket[int]) -> None:
+                results.put_nowait(await ticket.result())
+
+            asyncio.create_task(wait(await demand.add(7)))  # noqa: RUF006
+            await demand.add(None, delay_seconds=3600)
+            gc.collect()
+            rig.work(echo)
+            assert await results.get() == 7
+
+    asyncio.run(main())
+
+
+def test_an_asynchronous_on_outcome_is_awaited_however_it_is_wrapped(rig: Rig) -> None:
     rig.work(echo)
-    program = rig.program(
-        rig.producer_socket,
-        """
-        import os
-        demand = spillway.Demand(NAME, CONTRACT)
-        for name in ("before the first add", "after it"):
-            if os.fork() == 0:
-                print(demand.add(name).result())
-                raise SystemExit
-            os.wait()
-            print(demand.add("parent").result())
-        """,
-    )
-    lines = [next_line(program) for _ in range(4)]
-    assert lines == ["before the first add", "parent", "after it", "parent"]
-    assert program.wait() == 0
+    loops: SimpleQueue[asyncio.AbstractEventLoop] = SimpleQueue()
+
+    async def handle(_: object) -> None:
+        loops.put(asyncio.get_running_loop())
+
+    rig.demand(on_outcome=handle).add(1)
+    loops.get()
+
+    async def main() -> None:
+        contract, socket = spillway.JsonContract(rig.name), rig.producer_socket
+        async with spillway.AsyncDemand(
+            rig.name, contract, socket=socket, on_outcome=lambda it: handle(it)
+        ) as demand:
+            await demand.add(2)
+            assert await asyncio.to_thread(loops.get) is asyncio.get_running_loop()
+
+    asyncio.run(main())
+
+
+def test_a_wrong_option_is_refused_by_its_name(rig: Rig) -> None:
+    demand, contract = rig.demand(), spillway.JsonContract("work")
+    ticket = demand.add(None)
+    cases: list[tuple[Any, dict[str, list[Any]]]] = [
+        (
+            partial(demand.add, None),
+            {
+                "delay": [5],
+                "priority": ["high", 1.5, True, -1],
+                "delay_seconds": ["5", timedelta(seconds=5), -1],
+                "deadline_seconds": [float("nan")],
+                "idempotency_key": [7, "\ud800"],
+                "ordering_key": ["", "k" * 257],
+                "traceparent": [7],
+            },
+        ),
+        (partial(demand.add_many, [None]), {"each": [{}], "unique_key": [7]}),
+        (ticket.result, {"timeout": ["5"]}),
+        (demand.close, {"grace_seconds": ["5"]}),
+        (partial(spillway.Demand, "work"), {"contract": ["work"]}),
+        (partial(spillway.Demand, "work", contract), {"socket": [7], "on_outcome": ["print"]}),
+        (partial(spillway.JsonContract, "work"), {"encoder": ["str"]}),
+        (spillway.Worker, {"grace_seconds": ["5", -1]}),
+        (partial(spillway.Worker().capability, "work", contract), {"concurrency": ["4", 0]}),
+        (partial(spillway.RetryableError, "LATER", ""), {"hold_key_seconds": ["5"]}),
+    ]
+    for call, options in cases:
+        for name, values in options.items():
+            for value in values:
+                with pytest.raises((SpillwayError, TypeError, ValueError), match=name):
+                    call(**{name: value})
+
+
+def test_a_silent_sidecar_is_given_up_and_an_idle_one_is_not(
+    rig: Rig, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_stream, "_PING_SECONDS", 0.2)
+    pinged: list[Call] = []
+    ping = Call.ping
+
+    def count(call: Call) -> None:
+        pinged.append(call)
+        ping(call)
+
+    monkeypatch.setattr(Call, "ping", count)
+    proxy = rig.proxy(rig.producer_socket)
+    demand = rig.demand(socket=proxy.path)
+    demand.add(1)
+    eventually(lambda: pinged and pinged.count(pinged[-1]) > _stream._MAX_PINGS)
+    answered = pinged[-1]
+    proxy.drops_responses = True
+    eventually(lambda: answered.has_ended)
+    proxy.cut()
+    demand.add(2)

@@ -1,14 +1,25 @@
 import asyncio
+import json
 import signal
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable
+from decimal import Decimal
+from functools import partial, wraps
 from queue import SimpleQueue
 from typing import Any
 
 import pytest
 from rig import WAIT_SECONDS, Rig, eventually, next_line
 
-from spillway import Attempt, RejectError, RetryableError, WorkerError, current_attempt
+from spillway import (
+    Attempt,
+    JsonContract,
+    RejectError,
+    RetryableError,
+    WorkerError,
+    current_attempt,
+)
+from spillway._grpc import Call
 from spillway._worker import _WorkStream
 from spillway.app.v1.work_pb2 import WorkRequest
 
@@ -43,7 +54,7 @@ def test_what_a_function_raises_reaches_the_producer(rig: Rig) -> None:
         "exit": ("SystemExit", True, None, 2),
         "long": ("🐍" * 32, False, None, 1),
         "huge": ("PAYLOAD_TOO_LARGE", False, None, 1),
-        "no JSON": ("TypeError", True, None, 2),
+        "no JSON": ("INVALID_PAYLOAD", False, None, 1),
     }
 
 
@@ -92,17 +103,22 @@ def test_only_the_latest_progress_of_each_attempt_waits_for_a_busy_stream(
     rig: Rig, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     sent: list[str] = []
-    may_send, requests = threading.Event(), _WorkStream._requests
+    may_send = threading.Event()
+    next_message, next_output = _WorkStream._next_message, _WorkStream._next_output
 
-    def stall_at_progress(stream: _WorkStream, generation: int) -> Iterator[bytes]:
-        for message in requests(stream, generation):
-            for command in WorkRequest.FromString(message).commands:
-                if command.HasField("heartbeat"):
-                    sent.append(command.heartbeat.progress)
-                    may_send.wait(WAIT_SECONDS)
-            yield message
+    def record(stream: _WorkStream) -> bytes:
+        commands = WorkRequest.FromString(message := next_message(stream)).commands
+        sent.extend(it.heartbeat.progress for it in commands if it.HasField("heartbeat"))
+        return message
 
-    monkeypatch.setattr(_WorkStream, "_requests", stall_at_progress)
+    def stall_at_progress(stream: _WorkStream, call: Call) -> bytearray:
+        output = next_output(stream, call)
+        if sent:
+            may_send.wait(WAIT_SECONDS)
+        return output
+
+    monkeypatch.setattr(_WorkStream, "_next_message", record)
+    monkeypatch.setattr(_WorkStream, "_next_output", stall_at_progress)
     running: SimpleQueue[Attempt] = SimpleQueue()
 
     def work(_: None) -> None:
@@ -205,3 +221,107 @@ def test_sigterm_ends_a_worker_that_has_no_sidecar(rig: Rig) -> None:
     assert "SIDECAR_UNREACHABLE" in next_line(program)
     program.send_signal(signal.SIGTERM)
     assert program.wait() == 0
+
+
+class DecimalEncoder(json.JSONEncoder):
+    def default(self, o: Any) -> Any:
+        return str(o) if isinstance(o, Decimal) else super().default(o)
+
+
+@pytest.mark.parametrize("encoder", [DecimalEncoder, str])
+def test_an_encoder_converts_requests_and_results(rig: Rig, encoder: Any) -> None:
+    contract = JsonContract(rig.name, encoder=encoder)
+    rig.work(lambda price: [price, 2 * Decimal(price)], contract)
+    assert rig.demand(contract).add(Decimal("9.99")).result() == ["9.99", "19.98"]
+
+
+async def sleep(seconds: float) -> int:
+    current_attempt().progress("asleep")
+    await asyncio.sleep(seconds)
+    return current_attempt().number
+
+
+class Sleeper:
+    async def __call__(self, seconds: float) -> int:
+        return await sleep(seconds)
+
+
+async def sleep_later(seconds: float) -> Any:
+    return sleep(seconds)
+
+
+WRAPPED: dict[str, Callable[[float], Any]] = {
+    "partial": partial(sleep),
+    "object": Sleeper(),
+    "partial of an object": partial(Sleeper()),
+    "plain decorator": wraps(sleep)(lambda seconds: sleep(seconds)),
+    "async decorator without await": sleep_later,
+    "blocking decorator": wraps(sleep)(lambda _: asyncio.run(sleep(0))),
+}
+
+
+@pytest.mark.parametrize("name", WRAPPED)
+def test_an_async_function_runs_and_is_cancelled_however_it_is_wrapped(rig: Rig, name: str) -> None:
+    started = threading.Event()
+    rig.stack.enter_context(pytest.MonkeyPatch.context()).setattr(
+        Attempt, "progress", lambda *_: started.set()
+    )
+    rig.work(WRAPPED[name], concurrency=1)
+    demand = rig.demand()
+    ticket = demand.add(3600)
+    started.wait()
+    ticket.cancel()
+    assert demand.add(0).result() == 1
+
+
+HANGS = {
+    "in a thread": "def work(_): print('started'); time.sleep(3600)",
+    "in the event loop": "async def work(_): print('started'); time.sleep(3600)",
+    "in a pool": "def work(_): print('started'); Pool().submit(time.sleep, 3600).result()",
+}
+
+
+@pytest.mark.parametrize("name", HANGS)
+def test_a_worker_whose_slots_are_all_hung_warns_and_exits_with_an_error(
+    rig: Rig, name: str
+) -> None:
+    program = rig.program(
+        rig.worker_socket,
+        f"""
+        import logging, sys, time
+        from concurrent.futures import ThreadPoolExecutor as Pool
+        from spillway import _worker
+        _worker._HUNG_SECONDS = _worker._STUCK_SECONDS = _worker._EXIT_SECONDS = 0.1
+        _worker._FLUSH_SECONDS = 0.1
+        logging.basicConfig(stream=sys.stdout)
+        worker = spillway.Worker(grace_seconds=0)
+        {HANGS[name]}
+        worker.capability(NAME, CONTRACT, concurrency=1)(work)
+        worker.run()
+        """,
+    )
+    ticket = rig.demand().add(None)
+    assert next_line(program) == "started"
+    ticket.cancel()
+    warning = next_line(program)
+    assert warning.startswith("WARNING") and ticket.id in warning
+    assert "WORKER_STUCK" in program.communicate()[0]
+    assert program.returncode == 1
+
+
+def test_a_worker_with_a_free_slot_is_not_stuck(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("spillway._worker._STUCK_SECONDS", 0)
+    running: SimpleQueue[Attempt] = SimpleQueue()
+    may_return = threading.Event()
+
+    def work(_: None) -> None:
+        running.put(current_attempt())
+        may_return.wait()
+
+    rig.work(work, concurrency=2)
+    rig.stack.callback(may_return.set)
+    tickets = {it.id: it for it in rig.demand().add_many([None, None])}
+    for attempt, is_stuck in [(running.get(), False), (running.get(), True)]:
+        tickets[attempt.ticket].cancel()
+        attempt.cancelled.wait()
+        assert (attempt._stream.check_for_hangs() is not None) == is_stuck

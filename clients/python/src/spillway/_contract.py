@@ -3,6 +3,7 @@
 import json
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Generic
 
 from google.protobuf import descriptor_pb2
@@ -16,13 +17,14 @@ Result = TypeVar("Result", default=Any)
 RequestMessage = TypeVar("RequestMessage", bound=Message)
 ResultMessage = TypeVar("ResultMessage", bound=Message)
 
-_encoder = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+_JSON_FORMAT: dict[str, Any] = {"ensure_ascii": False, "allow_nan": False, "separators": (",", ":")}
+_encoder = json.JSONEncoder(**_JSON_FORMAT)
 
 
-def encode_json(value: object) -> bytes:
+def encode_json(value: object, encoder: json.JSONEncoder = _encoder) -> bytes:
     """Returns JSON text in UTF-8."""
     # Half a surrogate pair has no UTF-8. Its Python escape is also its JSON escape.
-    return _encoder.encode(value).encode(errors="backslashreplace")
+    return encoder.encode(value).encode(errors="backslashreplace")
 
 
 @dataclass(frozen=True)
@@ -41,10 +43,21 @@ class JsonContract(Contract[Request, Result]):
 
     Args:
         name: The name in `contract: { json: NAME }` of the manifests.
+        encoder: Converts the values that JSON lacks, such as a `Decimal`, in requests and results.
+            It is a subclass of `json.JSONEncoder`, or a function like `default` of `json.dumps`.
     """
 
-    def __init__(self, name: str) -> None:
-        super().__init__(pb.Contract(json=name), encode_json, json.loads, encode_json, json.loads)
+    def __init__(
+        self, name: str, *, encoder: type[json.JSONEncoder] | Callable[[Any], Any] | None = None
+    ) -> None:
+        if isinstance(encoder, type) and issubclass(encoder, json.JSONEncoder):
+            own = encoder(**_JSON_FORMAT)
+        elif encoder is None or callable(encoder):
+            own = json.JSONEncoder(default=encoder, **_JSON_FORMAT)
+        else:
+            raise ValueError(f"encoder is {encoder!r}. It must be a function or an encoder's class")
+        encode = partial(encode_json, encoder=own)
+        super().__init__(pb.Contract(json=name), encode, json.loads, encode, json.loads)
 
 
 class ProtobufContract(Contract[RequestMessage, ResultMessage]):

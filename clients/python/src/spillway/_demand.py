@@ -2,19 +2,27 @@
 
 import asyncio
 import atexit
-import inspect
-import os
+import re
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import datetime
+from numbers import Integral
 from typing import Any, Generic, Self, TypedDict, TypeVar, Unpack, cast
 
 from spillway._contract import Contract, Request, Result
-from spillway._errors import AddManyError, SpillwayError, decode_error, to_ms
+from spillway._errors import (
+    AddManyError,
+    SpillwayError,
+    check_option,
+    check_seconds,
+    decode_error,
+    to_ms,
+)
+from spillway._forks import forked_error, this_process
 from spillway._producer import Entry, Producer, closed_error
-from spillway._stream import MAX_COMMAND_BYTES, socket_path
+from spillway._stream import MAX_COMMAND_BYTES, check_connection, socket_path
 from spillway._tracing import span
 from spillway.app.v1 import work_pb2 as pb
 
@@ -89,8 +97,8 @@ def _read_outcome(sent: pb.Outcome, decode: Callable[[bytes], Result]) -> Outcom
 
 
 class _Ticket(Generic[Result]):
-    def __init__(self, producer: Producer, entry: Entry, decode: Callable[[bytes], Result]) -> None:
-        self._producer, self._entry, self._decode = producer, entry, decode
+    def __init__(self, demand: "_Demand[Any, Result]", producer: Producer, entry: Entry) -> None:
+        self._demand, self._producer, self._entry = demand, producer, entry
 
     @property
     def id(self) -> str:
@@ -99,16 +107,32 @@ class _Ticket(Generic[Result]):
 
     def done(self) -> bool:
         """Returns whether the outcome has arrived."""
-        return self._entry.has_ended()
+        return not self._is_open()
 
     def cancel(self) -> None:
         """Cancels the item, without waiting. If that came in time, it ends with `CANCELLED`."""
-        self._producer.cancel(self._entry)
+        if self._is_open():
+            self._producer.cancel(self._entry)
+
+    def _is_open(self) -> bool:
+        """Returns whether the outcome is missing. A forked child then watches for it itself."""
+        if not self._entry.has_ended() and self._producer.is_inherited():
+            if self._demand._opening.name:
+                advice = "Only one process can use a producer_name. Use the ticket there."
+                raise forked_error("The ticket", advice)
+            producer = self._demand._producer()
+            with self._demand._lock():
+                if self._producer is not producer:
+                    entry = Entry(None, 0)
+                    entry.ticket = self.id
+                    producer.add([entry])
+                    self._entry, self._producer = entry, producer
+        return not self._entry.has_ended()
 
     def _outcome(self) -> Outcome[Result]:
         end = self._entry.end
         if isinstance(end, pb.Outcome):
-            return _read_outcome(end, self._decode)
+            return _read_outcome(end, self._demand._contract.decode_result)
         return Outcome(self.id, 0, None, end)
 
 
@@ -129,7 +153,9 @@ class Ticket(_Ticket[Result]):
 
     def outcome(self, timeout: float | None = None) -> Outcome[Result]:
         """Waits like `result`, but raises only `TimeoutError`."""
-        if not self._producer.wait(self._entry, self.done, timeout):
+        is_valid = timeout is None or isinstance(timeout, int | float)
+        check_option("timeout", timeout, is_valid, "a number of seconds, or None")
+        if self._is_open() and not self._producer.wait(self._entry, self._entry.has_ended, timeout):
             raise TimeoutError(
                 f"No outcome after {timeout} s. `spillway explain {self.id}` says why."
             )
@@ -145,10 +171,34 @@ class AsyncTicket(_Ticket[Result]):
 
     async def outcome(self) -> Outcome[Result]:
         """Waits for the end of the item, and does not raise its error."""
-        await self._producer.wait_async(self._entry, self.done)
+        if self._is_open():
+            await self._producer.wait_async(self._entry, self._entry.has_ended)
         return self._outcome()
 
 
+def _check_add_options(options: Mapping[str, object]) -> None:
+    """Refuses what protobuf would refuse without a name. The sidecar checks the rest."""
+    try:
+        for name, value in options.items():
+            if value is None:
+                continue
+            if name == "priority":
+                is_whole = type(value) is not bool and isinstance(value, Integral)
+                check_option(name, value, is_whole and value in range(10), "an int from 0 to 9")
+            elif name.endswith("_key") or name == "traceparent":
+                is_text = isinstance(value, str) and not _SURROGATE.search(value)
+                check_option(name, value, is_text, "a string of valid Unicode")
+    except ValueError as cause:
+        raise SpillwayError("INVALID_ARGUMENT", f"An option is not valid: {cause}.") from None
+
+
+def _pop_traceparent(options: AddOptions) -> str | None:
+    if (traceparent := options.pop("traceparent", None)) is not None:
+        _check_add_options({"traceparent": traceparent})
+    return traceparent
+
+
+_SURROGATE = re.compile("[\ud800-\udfff]")
 _AnyTicket = TypeVar("_AnyTicket", bound=_Ticket[Any])
 
 
@@ -168,46 +218,56 @@ class _Demand(Generic[Request, Result]):
             name: The name of the Demand's manifest.
             contract: The same contract as in the manifest.
             socket: The path of the sidecar's socket. Default: `SPILLWAY_SOCKET`.
-            on_outcome: A plain function that gets each outcome, one at a time, in a thread.
+            on_outcome: Gets each outcome, one at a time, in a thread. If it is asynchronous, it
+                runs in the event loop that uses an `AsyncDemand`, or else in one of its own.
             producer_name: With it, `on_outcome` also gets the outcomes for which it has not
                 returned in an earlier process with this name. It may get one twice. Only one
                 process at a time can use a name.
         """
         if producer_name and on_outcome is None:
             raise TypeError("producer_name needs on_outcome, which gets the outcomes")
-        if inspect.iscoroutinefunction(on_outcome):
-            raise TypeError("on_outcome must be a plain function, because it runs in a thread")
+        check_connection(name, contract, socket)
+        check_option("on_outcome", on_outcome, not on_outcome or callable(on_outcome), "callable")
+        is_name = isinstance(producer_name, str | None)
+        check_option("producer_name", producer_name, is_name, "a string")
         self.name = name
         self._contract, self._socket, self._on_outcome = contract, socket, on_outcome
         self._opening = pb.OpenProducer(
             demand=name, contract=contract.description, name=producer_name
         )
-        self._lock = threading.Lock()
-        # By process id, because the threads of a producer do not survive a fork.
-        self._producers: dict[int, Producer] = {}
+        # Each process has its own (_forks.py).
+        self._locks: dict[object, threading.Lock] = {}
+        self._producers: dict[object, Producer] = {}
         self._is_closed = False
         if producer_name:
             self._producer()
 
+    def _lock(self) -> threading.Lock:
+        return self._locks.setdefault(this_process(), threading.Lock())
+
     def _producer(self) -> Producer:
-        pid = os.getpid()
-        with self._lock:
+        process = this_process()
+        with self._lock():
             if self._is_closed:
                 raise closed_error()
-            if pid not in self._producers:
-                handler = None if self._on_outcome is None else self._handle
-                self._producers[pid] = Producer(socket_path(self._socket), self._opening, handler)
+            if process not in self._producers:
+                handler, loop = None if self._on_outcome is None else self._handle, None
+                with suppress(RuntimeError):  # No loop is running.
+                    loop = asyncio.get_running_loop() if isinstance(self, AsyncDemand) else None
+                socket = socket_path(self._socket)
+                self._producers[process] = Producer(socket, self._opening, handler, loop)
                 atexit.register(self._close, 0)
-            return self._producers[pid]
+            return self._producers[process]
 
-    def _handle(self, sent: pb.Outcome) -> None:
-        if self._on_outcome is not None:
-            self._on_outcome(_read_outcome(sent, self._contract.decode_result))
+    def _handle(self, sent: pb.Outcome) -> object:
+        assert self._on_outcome is not None
+        return self._on_outcome(_read_outcome(sent, self._contract.decode_result))
 
     def _close(self, grace_seconds: float) -> None:
-        with self._lock:
+        check_seconds("grace_seconds", grace_seconds)
+        with self._lock():
             self._is_closed = True
-            producer = self._producers.pop(os.getpid(), None)
+            producer = self._producers.pop(this_process(), None)
         atexit.unregister(self._close)
         if producer is not None:
             producer.close(grace_seconds)
@@ -215,7 +275,7 @@ class _Demand(Generic[Request, Result]):
     @contextmanager
     def _adding(self, request: Request, options: AddOptions) -> Iterator[tuple[Producer, Entry]]:
         """Sends an add. The block waits for its response."""
-        with span("send", self.name, options.pop("traceparent", None)) as traced:
+        with span("send", self.name, _pop_traceparent(options)) as traced:
             entry = self._entry(request, options, traced.traceparent)
             with self._sending([entry]) as producer:
                 yield producer, entry
@@ -234,7 +294,8 @@ class _Demand(Generic[Request, Result]):
         """Sends adds. The block waits for their responses."""
         if isinstance(requests, str | Mapping):
             raise TypeError(f"requests must be a list of requests, not a {type(requests).__name__}")
-        with span("send", self.name, options.pop("traceparent", None)) as traced:
+        check_option("each", each, each is None or callable(each), "a function")
+        with span("send", self.name, _pop_traceparent(options)) as traced:
             entries: list[Entry] = []
             for request in requests:
                 own = options if each is None else options | each(request)
@@ -246,8 +307,7 @@ class _Demand(Generic[Request, Result]):
                 entries.append(entry)
             traced.batch_size = len(entries)
             with self._sending([it for it in entries if not it.has_ended()]) as producer:
-                decode = self._contract.decode_result
-                tickets = [ticket_class(producer, entry, decode) for entry in entries]
+                tickets = [ticket_class(self, producer, entry) for entry in entries]
                 yield tickets
             if errors := [cast(SpillwayError, it.end) for it in entries if not it.ticket]:
                 count = f"{len(errors)} of {len(entries)} items have no ticket."
@@ -263,10 +323,8 @@ class _Demand(Generic[Request, Result]):
         try:
             yield producer
         except BaseException:
-            # The caller was interrupted, and will never have the tickets. The last goes first, so
-            # that the space of a cancelled item is not taken by one that has not been sent.
-            for entry in reversed(entries):
-                producer.cancel(entry)
+            if not producer.is_inherited():
+                producer.abandon(entries)
             raise
 
     def _entry(self, request: Request, options: AddOptions, traceparent: str | None) -> Entry:
@@ -276,6 +334,7 @@ class _Demand(Generic[Request, Result]):
             payload = self._contract.encode_request(request)
         except Exception as cause:
             raise SpillwayError("INVALID_PAYLOAD", f"The item is not valid: {cause}.") from cause
+        _check_add_options(options)
         try:
             delay, deadline = options.get("delay_seconds"), options.get("deadline_seconds")
             add = pb.Add(
@@ -315,13 +374,16 @@ class Demand(_Demand[Request, Result]):
     def add(self, request: Request, **options: Unpack[AddOptions]) -> Ticket[Result]:
         """Adds an item, and returns when the queue has it, as durably as its Demand asks.
 
+        If the call is interrupted, the item is cancelled. But one that was sent with an
+        `idempotency_key` or a `unique_key` continues, because other adds may share it.
+
         Raises:
             SpillwayError: For example `QUEUE_FULL`, `INVALID_PAYLOAD` or `CONTRACT_MISMATCH`, or
                 `SIDECAR_UNREACHABLE` after 60 s without a sidecar.
         """
         with self._adding(request, options) as (producer, entry):
             producer.wait(entry, entry.is_answered, None)
-        return Ticket(producer, entry, self._contract.decode_result)
+        return Ticket(self, producer, entry)
 
     def add_many(
         self,
@@ -334,7 +396,7 @@ class Demand(_Demand[Request, Result]):
 
         It is several times faster than a loop of `add`, because the items travel together. It is
         not a transaction: the queue accepts or refuses each item separately. If the call is
-        interrupted, all its items are cancelled.
+        interrupted, each item is treated as by `add`.
 
         Args:
             requests: Any number of them. All are read and encoded before the first is sent.
@@ -370,10 +432,10 @@ class AsyncDemand(_Demand[Request, Result]):
     """Adds items from asyncio. It is not bound to one event loop."""
 
     async def add(self, request: Request, **options: Unpack[AddOptions]) -> AsyncTicket[Result]:
-        """Adds an item like `Demand.add`. If this call is cancelled, so is the item."""
+        """Adds an item like `Demand.add`. Cancelling this call interrupts it."""
         with self._adding(request, options) as (producer, entry):
             await producer.wait_async(entry, entry.is_answered)
-        return AsyncTicket(producer, entry, self._contract.decode_result)
+        return AsyncTicket(self, producer, entry)
 
     async def add_many(
         self,
@@ -382,7 +444,7 @@ class AsyncDemand(_Demand[Request, Result]):
         each: Callable[[Request], AddOptions] | None = None,
         **options: Unpack[AddOptions],
     ) -> list[AsyncTicket[Result]]:
-        """Adds items like `Demand.add_many`. If this call is cancelled, so are all of them."""
+        """Adds items like `Demand.add_many`. Cancelling this call interrupts it."""
         with self._adding_many(requests, each, options, AsyncTicket) as tickets:
             for it in reversed(tickets):
                 await it._producer.wait_async(it._entry, it._entry.is_answered)

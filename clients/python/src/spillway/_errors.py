@@ -1,6 +1,8 @@
 """The errors that a producer gets, and those that a worker raises."""
 
 import json
+import reprlib
+from numbers import Real
 from typing import Any
 
 from spillway._causes import chain_of, code_of, stack_of
@@ -96,8 +98,21 @@ class RetryableError(_CodedError):
         )
 
 
+def check_option(name: str, value: object, is_valid: bool, wanted: str) -> None:
+    """Refuses a wrong option by its name."""
+    if not is_valid:
+        raise ValueError(f"{name} is {reprlib.repr(value)}. It must be {wanted}")
+
+
+def check_seconds(name: str, value: object) -> None:
+    """Refuses what is not a duration, for example a string from the environment."""
+    is_valid = type(value) is not bool and isinstance(value, Real) and 0 <= float(value) < 2**32
+    check_option(name, value, is_valid, "a number of seconds, from 0")
+
+
 def to_ms(name: str, seconds: float, max_days: int = 7) -> int:
     """Converts a duration for the wire. The sidecar checks the limit of each option."""
+    check_seconds(name, seconds)
     if not 0 <= seconds * 1000 < max(2**32 - 1, max_days * 86_400_000 + 1):
         raise ValueError(f"{name} is {seconds}. It must be from 0 to {max_days} days, in seconds")
     return round(seconds * 1000)

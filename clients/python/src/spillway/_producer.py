@@ -4,18 +4,26 @@ An entry waits in the backlog until the window has space, is pending until the s
 then has a ticket until its outcome arrives. When the stream ends, every entry returns to the
 backlog. One with a ticket is then sent as `watch`. A pending one is sent again as a repeat, which
 the queue recognises by the producer's id and the entry's number. So no add is lost or doubled.
+
+An entry with a ticket lives only as long as somebody needs its outcome: the program's ticket, a
+waiter, a cancellation that may have to be sent again, or `on_outcome`.
 """
 
 import asyncio
+import inspect
+import queue
+import re
 import secrets
 import threading
 import time
 from collections import OrderedDict, deque
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, MutableMapping
 from contextlib import suppress
+from weakref import WeakValueDictionary
 
+from spillway._awaitables import await_in_thread
 from spillway._errors import SpillwayError
+from spillway._forks import leave_child
 from spillway._stream import REMINDER_SECONDS, UNREACHABLE, Stream, log
 from spillway.app.v1 import work_pb2 as pb
 
@@ -32,7 +40,7 @@ class Entry:
         self.number = 0
         self.waiting_since = time.monotonic()
         self.was_sent = False
-        self.is_cancelled = False
+        self.may_be_shared = add is not None and bool(add.idempotency_key or add.unique_key)
         self.ticket = ""
         self.end: pb.Outcome | SpillwayError | None = None
         self.waiters: list[threading.Event | asyncio.Future[None]] = []
@@ -48,7 +56,11 @@ class Producer(Stream):
     """The adds of one Demand in one process. Every public method is safe in any thread."""
 
     def __init__(
-        self, socket: str, opening: pb.OpenProducer, handler: Callable[[pb.Outcome], None] | None
+        self,
+        socket: str,
+        opening: pb.OpenProducer,
+        handler: Callable[[pb.Outcome], object] | None,
+        loop: asyncio.AbstractEventLoop | None,
     ) -> None:
         request = pb.ProduceRequest(commands=[pb.ProduceCommand(open=opening)])
         request.commands[0].open.producer_id = secrets.token_urlsafe(16)
@@ -56,9 +68,20 @@ class Producer(Stream):
         super().__init__(title, socket, "Produce", pb.ProduceResponse, request.SerializeToString())
         self._is_named = bool(opening.name)
         self._handler = handler
-        self._handling = ThreadPoolExecutor(1, f"spillway {title} on_outcome")
+        # This loop awaits what the handler returns. It is the one that has last waited here.
+        self._loop = loop
+        self._outcomes: queue.SimpleQueue[pb.Outcome | None] = queue.SimpleQueue()
+        self._handling = threading.Thread(
+            target=self._handle_outcomes, name=f"spillway {title} on_outcome", daemon=True
+        )
         self._last_number = 0
-        self._entries: dict[int, Entry] = {}
+        self._entries: MutableMapping[int, Entry] = WeakValueDictionary() if handler is None else {}
+        # These retain entries. A task that waits has no other reference from outside itself.
+        self._cancelled: set[Entry] = set()
+        self._awaited: set[Entry] = set()
+        # How many outcomes the open stream still owes, also for tickets that were dropped.
+        self._owed_count = 0
+        self._settled = threading.Condition(self.lock)
         self._unanswered: OrderedDict[int, Entry] = OrderedDict()
         self._backlog: deque[Entry] = deque()
         # The size of each pending command, by its number.
@@ -69,29 +92,40 @@ class Producer(Stream):
         self._down_reason = f"The sidecar at {socket} does not respond."
         self._is_closed = False
         self._wakes: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
+        if handler is not None:
+            self._handling.start()
         self._thread.start()
         threading.Thread(target=self._watch_adds, name=f"spillway {title}", daemon=True).start()
 
     def add(self, entries: list[Entry]) -> None:
+        """Sends adds, and watches the entries that have a ticket already."""
         with self.lock:
             if self._is_closed:
                 raise closed_error()
             for entry in entries:
                 self._last_number = entry.number = self._last_number + 1
-                self._entries[entry.number] = self._unanswered[entry.number] = entry
+                self._entries[entry.number] = entry
+                if not entry.is_answered():
+                    self._unanswered[entry.number] = entry
             self._backlog += entries
             self._sendable.notify()
 
     def cancel(self, entry: Entry) -> None:
         """Cancels the item now, or as soon as it has a ticket on an open stream."""
         with self.lock:
-            if entry.has_ended():
-                return
-            entry.is_cancelled = True
-            if not entry.was_sent:
-                self._end(entry, SpillwayError("CANCELLED", "The item was not sent."))
-            elif entry.ticket:
-                self._send(pb.ProduceRequest(commands=[{"cancel": entry.ticket}]))
+            self._cancel(entry)
+
+    def abandon(self, entries: list[Entry]) -> None:
+        """Cancels the items of a caller that will never have their tickets.
+
+        An add with an idempotency key or a unique key continues once it was sent. Its item may be
+        that of an earlier add, or become that of a later one, such as the caller's own repeat.
+        """
+        with self.lock:
+            # The last goes first, so that an unsent add does not take a cancelled item's space.
+            for entry in reversed(entries):
+                if not (entry.was_sent and entry.may_be_shared):
+                    self._cancel(entry)
 
     def wait(self, entry: Entry, is_done: Callable[[], bool], timeout: float | None) -> bool:
         """Blocks until the entry's next step, unless `is_done`. Returns False after `timeout`."""
@@ -110,8 +144,10 @@ class Producer(Stream):
         with self.lock:
             if is_done():
                 return
-            changed = asyncio.get_running_loop().create_future()
+            self._loop = asyncio.get_running_loop()
+            changed = self._loop.create_future()
             entry.waiters.append(changed)
+            self._awaited.add(entry)
         try:
             await changed
         except asyncio.CancelledError:
@@ -119,18 +155,15 @@ class Producer(Stream):
             raise
 
     def close(self, grace_seconds: float) -> None:
-        deadline = time.monotonic() + grace_seconds
         with self.lock:
             self._is_closed = True
-            entries = list(self._entries.values())
-        for entry in entries:
-            for is_done in (entry.is_answered, entry.has_ended):
-                self.wait(entry, is_done, max(0, deadline - time.monotonic()))
-        with self.lock:
-            must_flush = self._is_named or any(it.is_cancelled for it in self._entries.values())
+            self._settled.wait_for(lambda: not (self._entries or self._owed_count), grace_seconds)
+            must_flush = self._is_named or bool(self._cancelled)
             for entry in list(self._entries.values()):
                 self._end(entry, closed_error())
-        self._handling.shutdown()
+        self._outcomes.put(None)
+        if self._handler is not None and self._handling is not threading.current_thread():
+            self._handling.join()
         with self.lock:
             self._stopping.set()
             self._sendable.notify()
@@ -138,6 +171,15 @@ class Producer(Stream):
         self._thread.join(1 if must_flush else 0)
         self._abort()
         self._thread.join(1)
+
+    def _cancel(self, entry: Entry) -> None:
+        if entry.has_ended():
+            return
+        self._cancelled.add(entry)
+        if entry.ticket:
+            self._send(pb.ProduceRequest(commands=[{"cancel": entry.ticket}]))
+        elif not entry.was_sent:
+            self._end(entry, SpillwayError("CANCELLED", "The item was not sent."))
 
     def _fill(self) -> bool:
         request = pb.ProduceRequest()
@@ -172,30 +214,42 @@ class Producer(Stream):
                 case "opened":
                     self._is_open, self._window = True, event.opened
                 case "added":
+                    self._owed_count += 1
                     if entry := self._answered(event.added.number):
                         entry.ticket = event.added.ticket
                         self._step(entry)
-                        if entry.is_cancelled:
+                        if entry in self._cancelled:
                             self._send(pb.ProduceRequest(commands=[{"cancel": entry.ticket}]))
                 case "refused":
                     if entry := self._answered(event.refused.number):
                         refusal = event.refused.refusal
-                        error = SpillwayError(refusal.code, refusal.message)
+                        # The sidecar names the options as JSON does.
+                        message = re.sub(r"(?<=[a-z])Key\b", "_key", refusal.message)
+                        error = SpillwayError(refusal.code, message)
                         error.retry_after_seconds = refusal.retry_after_ms / 1000 or None
                         self._end(entry, error)
                 case "outcome":
-                    if entry := self._entries.get(event.outcome.number):
-                        self._end(entry, event.outcome)
-                    if self._handler is not None:
-                        # It refuses after `close`, and while the interpreter exits.
-                        with suppress(RuntimeError):
-                            self._handling.submit(self._handle, self._handler, event.outcome)
+                    self._take_outcome(event.outcome)
+        if self._is_closed:
+            self._settled.notify_all()
+
+    def _take_outcome(self, outcome: pb.Outcome) -> None:
+        self._owed_count -= outcome.number > 0
+        if entry := self._entries.get(outcome.number):
+            # A part of a message retains all of it, with the results of the other tickets.
+            own = pb.Outcome()
+            own.CopyFrom(outcome)
+            self._end(entry, own)
+        if self._handler is not None and not self._stopping.is_set():
+            self._outcomes.put(outcome)
 
     def _ended(self, error: SpillwayError, is_refusal: bool) -> None:
         if self._window.window_commands:
             self._down_since = time.monotonic()
         self._down_reason = error.message
         self._window, self._pending, self._pending_bytes = pb.ProducerOpened(), {}, 0
+        self._owed_count = 0
+        self._settled.notify_all()
         if is_refusal:
             # Only the queue can say whether it has an add that was sent, so that one waits.
             for entry in [it for it in self._unanswered.values() if not it.was_sent]:
@@ -204,12 +258,22 @@ class Producer(Stream):
         watches = [entry for entry in self._entries.values() if entry.ticket]
         self._backlog = deque([*watches, *self._unanswered.values()])
 
-    def _handle(self, handler: Callable[[pb.Outcome], None], outcome: pb.Outcome) -> None:
+    def _handle_outcomes(self) -> None:
+        while self._handler and (outcome := self._outcomes.get()) and not self.is_inherited():
+            self._handle(self._handler, outcome)
+            del outcome
+
+    def _handle(self, handler: Callable[[pb.Outcome], object], outcome: pb.Outcome) -> None:
         try:
-            handler(outcome)
-        except Exception:
+            if inspect.isawaitable(returned := handler(outcome)):
+                await_in_thread(returned, self._loop)
+        except BaseException as error:
+            if self.is_inherited():
+                leave_child(error)
             log.exception("on_outcome of the %s failed for item %s.", self.title, outcome.ticket)
             return
+        if self.is_inherited():
+            leave_child(None)
         if self._is_named:
             with self.lock:
                 self._send(pb.ProduceRequest(commands=[{"acknowledge": outcome.ticket}]))
@@ -217,7 +281,7 @@ class Producer(Stream):
     def _watch_adds(self) -> None:
         """Gives up adds that cannot reach the sidecar, and warns of those that wait for long."""
         warn_at = 0.0
-        while not self._stopping.wait(0.5):
+        while not self._stopping.wait(0.5) and not self.is_inherited():
             with self.lock:
                 now = time.monotonic()
                 for entry in [] if self._is_open else list(self._unanswered.values()):
@@ -247,7 +311,10 @@ class Producer(Stream):
     def _end(self, entry: Entry, end: pb.Outcome | SpillwayError) -> None:
         entry.end = end
         del self._entries[entry.number]
+        self._cancelled.discard(entry)
         self._step(entry)
+        if self._is_closed:
+            self._settled.notify_all()
 
     def _step(self, entry: Entry) -> None:
         """The entry has got its ticket or its end. Wakes each event loop once for a whole batch."""
@@ -265,6 +332,7 @@ class Producer(Stream):
                     loop.call_soon_threadsafe(self._wake, loop)
                     self._wakes[loop] = [waiter]
         entry.waiters.clear()
+        self._awaited.discard(entry)
 
     def _wake(self, loop: asyncio.AbstractEventLoop) -> None:
         with self.lock:
@@ -274,8 +342,12 @@ class Producer(Stream):
                 waiter.set_result(None)
 
     def _forget(self, entry: Entry, waiter: threading.Event | asyncio.Future[None]) -> None:
+        if self.is_inherited():
+            return
         with self.lock, suppress(ValueError):
             entry.waiters.remove(waiter)
+            if not entry.waiters:
+                self._awaited.discard(entry)
 
 
 def closed_error() -> SpillwayError:

@@ -2,24 +2,30 @@
 
 The protocol is in proto/spillway/app/v1/work.proto. Two threads serve a stream, so it works for
 plain code and for any number of event loops, and a blocked event loop does not end it. One thread
-reads events. The other, which belongs to grpcio, sends all commands that have gathered since its
-last message. One lock guards all state, also that of subclasses. A worker's function and
-`on_outcome` never run while it is held.
+reads events, and never writes, because a sidecar stops reading while its own writes are blocked.
+The other sends all commands that have gathered since its last message. One lock guards all state,
+also that of subclasses. A worker's function and `on_outcome` never run while it is held.
+
+gevent may patch the standard library after this package was imported. So every lock, queue and
+socket is looked up in its module, and is made in the process that uses it.
 """
 
 import logging
 import os
 import random
+import socket as sockets
 import threading
 import time
 from abc import ABC, abstractmethod
 from collections import deque
-from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any
+from urllib.parse import unquote
 
-import grpc
-
-from spillway._errors import SpillwayError
+from spillway import _forks
+from spillway._contract import Contract
+from spillway._errors import SpillwayError, check_option
+from spillway._grpc import Call
 
 log = logging.getLogger("spillway")
 
@@ -32,25 +38,27 @@ UNREACHABLE = "SIDECAR_UNREACHABLE"
 REMINDER_SECONDS = 30
 """A warning whose cause lasts is repeated after this time."""
 
-_CHANNEL_OPTIONS = [
-    # The default is the path of the socket, which Node refuses as a host name.
-    ("grpc.default_authority", "localhost"),
-    ("grpc.max_receive_message_length", _MAX_MESSAGE_BYTES),
-    # Channels would otherwise share a connection and its backoff, which grows to 2 minutes.
-    ("grpc.use_local_subchannel_pool", 1),
-    # The client repeats commands itself. grpcio would retain a copy of each message for it.
-    ("grpc.enable_retries", 0),
-    # Pings notice a sidecar that hangs.
-    ("grpc.keepalive_time_ms", 10_000),
-    ("grpc.http2.ping_timeout_ms", 30_000),
-    ("grpc.keepalive_timeout_ms", 30_000),
-    ("grpc.http2.max_pings_without_data", 0),
-]
+# A silent sidecar is pinged at this interval, and is given up after some of them.
+_PING_SECONDS = 10.0
+_MAX_PINGS = 3
+_READ_BYTES = 65_536
+# A program may have restored the default action of SIGPIPE, which ends the process.
+_SEND_FLAGS = getattr(sockets, "MSG_NOSIGNAL", 0)
+# The gRPC statuses DEADLINE_EXCEEDED, INTERNAL and UNAVAILABLE.
+_TRANSIENT_STATUSES = ("4", "13", "14")
+
+
+def check_connection(name: object, contract: object, socket: object) -> None:
+    """Refuses wrong arguments of a Demand or a Capability."""
+    check_option("name", name, isinstance(name, str), "the name of a manifest")
+    is_contract = isinstance(contract, Contract)
+    check_option("contract", contract, is_contract, "a JsonContract or a ProtobufContract")
+    check_option("socket", socket, isinstance(socket, str | os.PathLike | None), "a path")
 
 
 def socket_path(given: str | None) -> str:
     """Returns the path of the sidecar's socket."""
-    path = given or os.environ.get("SPILLWAY_SOCKET")
+    path = (given and os.fspath(given)) or os.environ.get("SPILLWAY_SOCKET")
     if not path:
         raise SpillwayError(
             "NOT_CONFIGURED",
@@ -76,9 +84,13 @@ class Stream(ABC):
         self._method = f"/spillway.app.v1.WorkService/{method}"
         self._decode = response.FromString
         self._opening = opening
-        self._generation = 0
-        self._call: Any = None
+        self._process = _forks.this_process()
+        self._connection: sockets.socket | None = None
         self._thread = threading.Thread(target=self._run, name=f"spillway {title}", daemon=True)
+
+    def is_inherited(self) -> bool:
+        """Returns whether this is a forked child, which must not even take the lock."""
+        return self._process != _forks.this_process()
 
     @abstractmethod
     def _receive(self, events: Any) -> None:
@@ -100,41 +112,24 @@ class Stream(ABC):
     def _abort(self) -> None:
         with self.lock:
             self._stopping.set()
-            call = self._call
-        if call is not None:
-            call.cancel()
+            self._disconnect()
 
-    def _requests(self, generation: int) -> Iterator[bytes]:
-        yield self._opening
-        while True:
-            with self.lock:
-                while True:
-                    if generation != self._generation:
-                        return
-                    goes_on = not self._is_open or self._fill()
-                    if self._outbox:
-                        break
-                    if not goes_on:
-                        return
-                    self._sendable.wait()
-                batch = [self._outbox.popleft()]
-                size_bytes = len(batch[0])
-                while self._outbox and size_bytes + len(self._outbox[0]) <= _MAX_MESSAGE_BYTES:
-                    if len(batch) == _MAX_MESSAGE_COMMANDS:
-                        break
-                    batch.append(self._outbox.popleft())
-                    size_bytes += len(batch[-1])
-            yield b"".join(batch)
+    def _disconnect(self) -> None:
+        """Wakes both threads, if they wait for the socket."""
+        if self._connection is not None:
+            with suppress(OSError):
+                self._connection.shutdown(sockets.SHUT_RDWR)
+            self._connection = None
 
     def _run(self) -> None:
         longest_wait_seconds, warned_of, warned_at = 0.05, "", 0.0
-        while not self._stopping.is_set():
-            error, is_refusal = self._read_stream()
+        while not self._stopping.is_set() and not self.is_inherited():
+            error, is_refusal = self._run_call()
+            if self.is_inherited():
+                return
             with self.lock:
                 was_open, self._is_open = self._is_open, False
-                self._generation += 1
                 self._outbox.clear()
-                self._sendable.notify_all()
                 self._ended(error, is_refusal)
             if self._stopping.is_set():
                 return
@@ -147,29 +142,95 @@ class Stream(ABC):
             self._stopping.wait(random.uniform(0, longest_wait_seconds))
             longest_wait_seconds = min(2 * longest_wait_seconds, 2)
 
-    def _read_stream(self) -> tuple[SpillwayError, bool]:
+    def _run_call(self) -> tuple[SpillwayError, bool]:
         """Returns why the stream has ended, and whether the sidecar refused it."""
-        with grpc.insecure_channel(f"unix:{self._socket}", _CHANNEL_OPTIONS) as channel:
-            method: Any = channel.stream_stream(self._method, response_deserializer=self._decode)
-            call = method(self._requests(self._generation))
-            with self.lock:
-                self._call = call
-                if self._stopping.is_set():
-                    call.cancel()
-            try:
-                for response in call:
-                    with self.lock:
-                        self._receive(response.events)
-                        self._sendable.notify()
-            except grpc.RpcError:
-                pass
-            code = dict(call.trailing_metadata() or ()).get("spillway-code")
-            if code is not None:
-                is_refusal = call.code().name not in (
-                    "UNAVAILABLE",
-                    "INTERNAL",
-                    "DEADLINE_EXCEEDED",
-                )
-                return SpillwayError(code, call.details()), is_refusal
-            reason = call.details() or "the stream has ended"
+        call, reason = Call(self._method), "the stream has ended"
+        call.send(self._opening)
+        try:
+            with sockets.socket(sockets.AF_UNIX) as connection:
+                _forks.sockets.add(connection)
+                try:
+                    connection.settimeout(_PING_SECONDS)
+                    connection.connect(self._socket)
+                    self._exchange(call, connection)
+                finally:
+                    _forks.sockets.discard(connection)
+        except Exception as error:
+            reason = str(error) or type(error).__name__
+        if (code := call.headers.get("spillway-code")) is None:
             return SpillwayError(UNREACHABLE, f"No sidecar at {self._socket}: {reason}"), False
+        is_refusal = call.headers.get("grpc-status") not in _TRANSIENT_STATUSES
+        return SpillwayError(code, unquote(call.headers.get("grpc-message", ""))), is_refusal
+
+    def _exchange(self, call: Call, connection: sockets.socket) -> None:
+        writer = threading.Thread(
+            target=self._write, args=(call, connection), name=self._thread.name, daemon=True
+        )
+        with self.lock:
+            if self._stopping.is_set():
+                return
+            self._connection = connection
+        try:
+            writer.start()
+            self._read(call, connection)
+        finally:
+            if not self.is_inherited():
+                with self.lock:
+                    call.has_ended = True
+                    self._disconnect()
+                    self._sendable.notify_all()
+                # The writer must not use the socket's number after another file has got it.
+                writer.join()
+
+    def _read(self, call: Call, connection: sockets.socket) -> None:
+        pings = 0
+        while not call.has_ended:
+            try:
+                data = connection.recv(_READ_BYTES)
+            except TimeoutError:
+                if (pings := pings + 1) > _MAX_PINGS:
+                    raise
+                with self.lock:
+                    call.ping()
+                    self._sendable.notify()
+                continue
+            if not data:
+                return
+            pings = 0
+            with self.lock:
+                for message in call.receive(data):
+                    self._receive(self._decode(message).events)
+                    del message  # It may be large, and the next one may not come for long.
+                self._sendable.notify()
+
+    def _write(self, call: Call, connection: sockets.socket) -> None:
+        with suppress(OSError):
+            while output := memoryview(self._next_output(call)):
+                while output:
+                    with suppress(TimeoutError):  # The reader decides when to give up.
+                        output = output[connection.send(output, _SEND_FLAGS) :]
+                output.release()
+
+    def _next_output(self, call: Call) -> bytearray:
+        """Waits for bytes to send. Returns none when the call has ended."""
+        with self.lock:
+            while not call.has_ended:
+                if self._is_open and call.can_send():
+                    goes_on = self._fill()
+                    if self._outbox:
+                        call.send(self._next_message())
+                    elif not goes_on:
+                        call.half_close()
+                if output := call.take_output():
+                    return output
+                self._sendable.wait()
+        return bytearray()
+
+    def _next_message(self) -> bytes:
+        batch = [self._outbox.popleft()]
+        size_bytes = len(batch[0])
+        while self._outbox and len(batch) < _MAX_MESSAGE_COMMANDS:
+            if (size_bytes := size_bytes + len(self._outbox[0])) > _MAX_MESSAGE_BYTES:
+                break
+            batch.append(self._outbox.popleft())
+        return b"".join(batch)

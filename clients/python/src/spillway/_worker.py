@@ -4,31 +4,55 @@ Each running function and each unit of credit takes one slot of the concurrency.
 its slot until it returns, also if its item was cancelled or its stream has ended, because a thread
 cannot be stopped. To shut down, a stream sends `drain`, and half-closes when `drained` has arrived
 and every item is settled. After the grace, it releases the items that are left.
+
+A function that ignores its cancellation is hung. The retries of one item can hang in every slot,
+and only a new process frees them. A watchdog thread, which also runs if the event loop is blocked,
+warns of each hung function, and makes `Worker.run` exit when they have filled a Capability.
 """
 
 import asyncio
 import inspect
+import os
+import queue
 import signal
+import sys
 import threading
 import time
+import traceback
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from datetime import UTC, datetime
 from functools import partial
-from queue import SimpleQueue
 from typing import Any, Protocol, TypeVar, overload
 
+from spillway import _forks
+from spillway._awaitables import await_in_thread, resolve
 from spillway._contract import Contract, Request, Result
-from spillway._errors import RejectError, RetryableError, SpillwayError, cut, encode_error
-from spillway._stream import MAX_COMMAND_BYTES, Stream, log, socket_path
+from spillway._errors import (
+    RejectError,
+    RetryableError,
+    SpillwayError,
+    check_option,
+    check_seconds,
+    cut,
+    encode_error,
+)
+from spillway._stream import MAX_COMMAND_BYTES, Stream, check_connection, log, socket_path
 from spillway._tracing import span
 from spillway.app.v1 import work_pb2 as pb
 
 _SHUTTING_DOWN = "The worker is shutting down."
+_HANG_ADVICE = "Give the function's calls a timeout, or check `current_attempt().cancelled`."
 _FLUSH_SECONDS = 4
 """How long the queues get to store the last results. With the default grace it is below 30 s."""
+_HUNG_SECONDS = 5.0
+"""A function that still runs this long after its cancellation gets a warning."""
+_STUCK_SECONDS = 60.0
+"""`Worker.run` exits when cancelled functions have held all slots for this long."""
+_EXIT_SECONDS = 5.0
+"""How long a stuck worker's process may take to exit by itself."""
 
 _current: ContextVar["Attempt"] = ContextVar("spillway.attempt")
 
@@ -62,13 +86,19 @@ class Attempt:
         self.cancelled = threading.Event()
         self._stream, self._item = stream, item
         self._interrupt: Callable[[], object] | None = None
+        self._thread_id = 0
+        self._cancelled_at: float | None = None
+        self._is_hung = False
 
     def progress(self, text: str) -> None:
         """Reports one line of at most 256 characters, which `spillway explain` shows."""
+        if self._stream.is_inherited():
+            raise _forks.forked_error("The attempt", "Report its progress there.")
         self._stream.report(self, cut(" ".join(text.splitlines()), 256))
 
     def _cancel(self) -> None:
         if not self.cancelled.is_set():
+            self._cancelled_at = time.monotonic()
             self.cancelled.set()
             if self._interrupt is not None:
                 with suppress(RuntimeError):  # The event loop is closed.
@@ -94,14 +124,15 @@ class _WorkStream(Stream):
         super().__init__(f"Capability {name}", socket, "Work", pb.WorkResponse, request)
         self._name, self._contract, self._function = name, contract, function
         self._concurrency = concurrency
-        self._slots = self._credit = self._running = self._thread_count = 0
+        self._slots = self._credit = self._thread_count = 0
+        self._running: set[Attempt] = set()
         # The attempts of the open stream that are not settled, by delivery.
         self._unsettled: dict[int, Attempt] = {}
         # Only the latest text of each attempt waits, because a loop may report for every row.
         self._progress: dict[int, str] = {}
-        self._is_drained = self._is_grace_over = False
+        self._is_drained = self._is_grace_over = self._is_stuck = False
         self._idle = threading.Condition(self.lock)
-        self._queue: SimpleQueue[Attempt | None] = SimpleQueue()
+        self._queue: queue.SimpleQueue[Attempt | None] = queue.SimpleQueue()
         self._loop = asyncio.get_running_loop()
         self._tasks: set[asyncio.Task[None]] = set()
         self._is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
@@ -114,6 +145,30 @@ class _WorkStream(Stream):
                 self._progress[delivery] = progress
                 self._sendable.notify()
 
+    def check_for_hangs(self) -> SpillwayError | None:
+        """Warns of each hung function once. Returns an error if they have filled all slots."""
+        now = time.monotonic()
+        with self.lock:
+            ages = {it: now - it._cancelled_at for it in self._running if it._cancelled_at}
+        for attempt, age_seconds in ages.items():
+            if age_seconds >= _HUNG_SECONDS and not attempt._is_hung:
+                attempt._is_hung = True
+                frame = sys._current_frames().get(attempt._thread_id)
+                stack = "" if frame is None else "\n" + "".join(traceback.format_stack(frame, 8))
+                log.warning(
+                    f"Attempt {attempt.number} at item {attempt.ticket} of the {self.title} was "
+                    f"cancelled {age_seconds:.0f} s ago, but its function still runs. Such "
+                    f"functions hold {len(ages)} of {self._slots} slots. {_HANG_ADVICE}{stack}"
+                )
+        self._is_stuck = 0 < self._slots <= sum(it >= _STUCK_SECONDS for it in ages.values())
+        if not self._is_stuck:
+            return None
+        return SpillwayError(
+            "WORKER_STUCK",
+            f"Cancelled functions have held all {self._slots} slots of the {self.title} for "
+            f"{_STUCK_SECONDS:g} s. The worker exits, so that it is restarted. {_HANG_ADVICE}",
+        )
+
     def drain(self) -> None:
         with self.lock:
             self._stopping.set()
@@ -124,6 +179,8 @@ class _WorkStream(Stream):
 
     def finish(self, deadline: float) -> None:
         """Waits for the items until `deadline`, and releases the rest."""
+        if self._is_stuck:
+            deadline = 0
         self._thread.join(max(0, deadline - time.monotonic()))
         with self.lock:
             self._idle.wait_for(lambda: not self._running, deadline - time.monotonic())
@@ -147,7 +204,7 @@ class _WorkStream(Stream):
             self._send(pb.WorkRequest(commands=[{"heartbeat": heartbeat}]))
         if self._stopping.is_set():
             return not self._is_drained or bool(self._unsettled)
-        if (free := self._slots - self._running - self._credit) > 0:
+        if (free := self._slots - len(self._running) - self._credit) > 0:
             self._credit += free
             self._send(pb.WorkRequest(commands=[{"credit": free}]))
         return True
@@ -178,7 +235,7 @@ class _WorkStream(Stream):
                     log.warning(message, self.title, event.suspended.code, event.suspended.message)
                 case "drained":
                     self._is_drained = True
-        self._running += len(attempts)
+        self._running.update(attempts)
         if not self._is_async:
             self._start_threads(attempts)
         elif attempts:
@@ -193,7 +250,7 @@ class _WorkStream(Stream):
 
     def _start_threads(self, attempts: list[Attempt]) -> None:
         # A ThreadPoolExecutor would keep the process alive after the grace: it joins its threads.
-        while self._thread_count < self._running:
+        while self._thread_count < len(self._running):
             self._thread_count += 1
             threading.Thread(target=self._work, name=f"spillway {self._name}", daemon=True).start()
         for attempt in attempts:
@@ -206,16 +263,39 @@ class _WorkStream(Stream):
             task.add_done_callback(self._tasks.discard)
 
     def _work(self) -> None:
-        while attempt := self._queue.get():
+        while (attempt := self._queue.get()) and not self.is_inherited():
+            attempt._thread_id = threading.get_ident()
             with self._attempting(attempt) as settle:
-                self._complete(settle, self._function(self._request(attempt)))
+                self._complete(settle, self._call(attempt, self._request(attempt)))
 
     async def _work_async(self, attempt: Attempt) -> None:
+        with self._attempting(attempt) as settle, self._interruptible(attempt):
+            self._complete(settle, await resolve(self._function(self._request(attempt))))
+
+    def _call(self, attempt: Attempt, request: Any) -> Any:
+        """Calls the function in this thread. The event loop awaits an awaitable that it returns."""
+        if not inspect.isawaitable(returned := self._function(request)) or self.is_inherited():
+            return returned
+
+        async def finish() -> Any:
+            with self._interruptible(attempt):
+                return await resolve(returned)
+
+        attempt._thread_id = 0
+        return await_in_thread(finish(), self._loop)
+
+    @contextmanager
+    def _interruptible(self, attempt: Attempt) -> Iterator[None]:
+        """Makes a cancellation of the attempt cancel the current task."""
         if task := asyncio.current_task():
-            attempt._interrupt = partial(self._loop.call_soon_threadsafe, task.cancel)
-        with self._attempting(attempt) as settle:
-            self._complete(settle, await self._function(self._request(attempt)))
-        attempt._interrupt = None
+            with self.lock:
+                attempt._interrupt = partial(self._loop.call_soon_threadsafe, task.cancel)
+                if attempt.cancelled.is_set():
+                    task.cancel()
+        try:
+            yield
+        finally:
+            attempt._interrupt = None
 
     def _request(self, attempt: Attempt) -> Any:
         if attempt.cancelled.is_set():
@@ -228,7 +308,17 @@ class _WorkStream(Stream):
             raise SpillwayError("CONTRACT_MISMATCH", message) from cause
 
     def _complete(self, settle: pb.Settle, result: Any) -> None:
-        payload = self._contract.encode_result(result)
+        if self.is_inherited():
+            _forks.leave_child(None)
+        try:
+            payload = self._contract.encode_result(result)
+        except Exception as cause:
+            # Another attempt would repeat the finished work, and end in the same way.
+            message = f"The function has returned, but its result cannot be encoded: {cause}."
+            if self._contract.description.json:
+                message += " Return JSON values, or give the JsonContract an `encoder`."
+            log.error("Item %s of the %s is dead. %s", _current.get().ticket, self.title, message)
+            raise RejectError("INVALID_PAYLOAD", message) from cause
         if len(payload) > MAX_COMMAND_BYTES:
             raise RejectError(
                 "PAYLOAD_TOO_LARGE",
@@ -247,6 +337,8 @@ class _WorkStream(Stream):
                 traced.ticket = attempt.ticket
                 yield settle
         except BaseException as error:
+            if self.is_inherited():
+                _forks.leave_child(error)
             if attempt.cancelled.is_set():
                 settle = pb.Settle(release="The work on the item was stopped.")
             elif isinstance(error, RejectError):
@@ -263,7 +355,7 @@ class _WorkStream(Stream):
                 log.exception(message, attempt.number, attempt.ticket, self.title)
                 settle = pb.Settle(fail=pb.Fail(error=encode_error(error)))
         with self.lock:
-            self._running -= 1
+            self._running.remove(attempt)
             self._settle(attempt, settle)
             self._sendable.notify()
             self._idle.notify()
@@ -301,6 +393,7 @@ class Worker:
     """
 
     def __init__(self, *, socket: str | None = None, grace_seconds: float = 25) -> None:
+        check_seconds("grace_seconds", grace_seconds)
         self._socket, self._grace_seconds = socket, grace_seconds
         self._capabilities: dict[str, tuple[Contract, Callable[[Any], Any], int | None]] = {}
 
@@ -309,8 +402,9 @@ class Worker:
     ) -> _Decorator[Request, Result]:
         """Registers the decorated function, which takes a request and returns the result.
 
-        A plain function runs in threads, and an `async` one in tasks. If it raises `RejectError`,
-        the item is given up. After any other exception the item is tried again.
+        An `async` function runs in tasks. Any other callable runs in threads, and the event loop
+        awaits an awaitable that it returns. If it raises `RejectError`, or if its result cannot be
+        encoded, the item is given up. After any other exception the item is tried again.
 
         Args:
             name: The name of the Capability's manifest.
@@ -318,10 +412,12 @@ class Worker:
             concurrency: How many items this process works on at once. Default: the manifest's
                 `concurrency`, which also limits all processes of a pod together.
         """
-        if concurrency is not None and not (isinstance(concurrency, int) and concurrency >= 1):
-            raise ValueError(f"concurrency is {concurrency!r}. It must be a whole number from 1.")
+        check_connection(name, contract, self._socket)
+        is_valid = concurrency is None or (type(concurrency) is int and concurrency >= 1)
+        check_option("concurrency", concurrency, is_valid, "a whole number from 1")
 
         def register(function: Any) -> Any:
+            check_option("function", function, callable(function), "callable")
             if name in self._capabilities:
                 raise ValueError(f"The Capability {name} already has a function.")
             self._capabilities[name] = (contract, function, concurrency)
@@ -333,33 +429,69 @@ class Worker:
         """Works until SIGTERM or SIGINT, finishes its items, and returns.
 
         A second signal ends the process at once. Call this in the main thread.
+
+        Raises:
+            SpillwayError: `WORKER_STUCK`, if cancelled functions have held all slots of a
+                Capability for a minute. The process ends 5 s later, even if this is caught.
         """
+        stuck: list[SpillwayError] = []
+        has_finished = threading.Event()
 
         async def main() -> None:
-            loop, serving = asyncio.get_running_loop(), asyncio.create_task(self.serve())
-            signals = (signal.SIGTERM, signal.SIGINT)
+            loop = asyncio.get_running_loop()
 
             def stop() -> None:
                 serving.cancel()
-                for number in signals:
+                for number in _forks.STOP_SIGNALS:
                     signal.signal(number, signal.SIG_DFL)
 
-            for number in signals:
+            def give_up(error: SpillwayError) -> None:
+                log.error("%s", error)
+                stuck.append(error)
+                with suppress(RuntimeError):  # The event loop is closed.
+                    loop.call_soon_threadsafe(stop)
+                # A hung function can also block the event loop, or the exit of the interpreter.
+                has_finished.wait(self._grace_seconds + _FLUSH_SECONDS)
+                time.sleep(_EXIT_SECONDS)
+                os._exit(1)
+
+            serving = asyncio.create_task(self._serve(give_up))
+            for number in _forks.STOP_SIGNALS:
                 loop.add_signal_handler(number, stop)
             with suppress(asyncio.CancelledError):
                 await serving
+            has_finished.set()
 
         asyncio.run(main())
+        if stuck:
+            raise stuck[0]
 
     async def serve(self) -> None:
-        """Works in the running event loop until it is cancelled, and then finishes its items."""
+        """Works in the running event loop until it is cancelled, and then finishes its items.
+
+        It warns of hung functions, but never ends the process.
+        """
+        await self._serve(None)
+
+    async def _serve(self, give_up: Callable[[SpillwayError], None] | None) -> None:
         if not self._capabilities:
             raise RuntimeError("The worker has no function. Decorate one with `capability`.")
-        socket = socket_path(self._socket)
+        if _forks.is_importing_main_again():
+            log.warning(
+                "A child of multiprocessing imports the program, and does not start its worker. "
+                'Start the worker under `if __name__ == "__main__":`.'
+            )
+            return
+        socket, stopped = socket_path(self._socket), threading.Event()
+        _forks.workers.add(stopped)
         streams = [_WorkStream(socket, name, *rest) for name, rest in self._capabilities.items()]
+        threading.Thread(
+            target=_watch, args=(streams, stopped, give_up), name="spillway watchdog", daemon=True
+        ).start()
         try:
             await asyncio.Event().wait()
         finally:
+            stopped.set()
             deadline = time.monotonic() + self._grace_seconds
             for stream in streams:
                 stream.drain()
@@ -367,7 +499,19 @@ class Worker:
             executor = ThreadPoolExecutor(1)
             finished = executor.submit(_finish, streams, deadline)
             executor.shutdown(wait=False)
+            finished.add_done_callback(lambda _: _forks.workers.discard(stopped))
             await asyncio.shield(asyncio.wrap_future(finished))
+
+
+def _watch(
+    streams: list[_WorkStream],
+    stopped: threading.Event,
+    give_up: Callable[[SpillwayError], None] | None,
+) -> None:
+    while not stopped.wait(_HUNG_SECONDS / 5) and not streams[0].is_inherited():
+        for stream in streams:
+            if (error := stream.check_for_hangs()) and give_up:
+                give_up(error)
 
 
 def _finish(streams: list[_WorkStream], deadline: float) -> None:
