@@ -43,15 +43,14 @@ export async function redriveCode(
 ): Promise<ChangeResult> {
   const { endpoints, silent } = await findQueues(source, request.demand);
   const { body } = await redriveItems(endpoints, { ...request, olderThan: undefined });
-  const { redriven, left, problems } = body;
+  const { redriven, left, skipped, problems } = body;
   const why =
-    redriven < request.limit
-      ? "because the queue is full or their unique keys have newer requests"
-      : "beyond the count that you agreed to";
+    redriven < request.limit ? "because the queue is full" : "beyond the count that you agreed to";
   return {
     changed: redriven,
     problems: [
       ...(left === 0 ? [] : [`Still dead with this code, ${why}: ${left}.`]),
+      ...(skipped ? [`Skipped, because their unique keys have newer requests: ${skipped}.`] : []),
       ...unreached("Items", silent, problems),
     ],
   };

@@ -22,6 +22,8 @@ export interface RedriveResult {
     readonly redriven: number;
     /** The number of matching items that were not redriven. */
     readonly left: number;
+    /** Those that a newer request of their unique key keeps dead, if any. They are not `left`. */
+    readonly skipped?: number | undefined;
     /** One message for each queue that could not be queried. */
     readonly problems: readonly string[];
   };
@@ -36,7 +38,11 @@ export const maxRedrive = 1_000;
 
 const timeoutMs = 10_000;
 
-const redriveResponse = z.object({ redriven: z.number(), left: z.number() });
+const redriveResponse = z.object({
+  redriven: z.number(),
+  left: z.number(),
+  skipped: z.number().default(0),
+});
 const liftResponse = z.object({ lifted: z.number() });
 
 /**
@@ -55,19 +61,20 @@ export async function redriveItems(
     throw new InspectError("UNKNOWN_DEMAND", `"${demand}" is not the name of a Demand`, remedy);
   }
   const problems: string[] = [];
-  let [queues, redriven, left] = [0, 0, 0];
+  let [queues, redriven, left, skipped] = [0, 0, 0, 0];
   for (const endpoint of endpoints) {
     const { failure: response, ...counts } = await redriveAt(endpoint, request, limit - redriven);
     redriven += counts.redriven;
     left += counts.left;
+    skipped += counts.skipped;
     if (response === undefined || counts.redriven > 0) queues += 1;
     if (response !== undefined) problems.push(...problemsAt(endpoint, response));
   }
   if (queues === 0) throw noQueueError(demand, problems);
   const full = state !== "delayed" && redriven < limit && left > 0;
-  const text = formatResult({ demand, state, redriven, left, full }, problems);
+  const text = formatResult({ demand, state, redriven, left, skipped, full }, problems);
   const good = problems.length === 0 && (redriven > 0 || !full);
-  return { body: { redriven, left, problems }, text, good };
+  return { body: { redriven, left, skipped: skipped || undefined, problems }, text, good };
 }
 
 /**
@@ -78,7 +85,7 @@ async function redriveAt(
   endpoint: SidecarEndpoint,
   { demand, state, code, olderThan }: RedriveRequest,
   limit: number,
-): Promise<{ readonly redriven: number; readonly left: number; readonly failure?: OpsResult }> {
+): Promise<z.infer<typeof redriveResponse> & { readonly failure?: OpsResult }> {
   const path = `/v1/demands/${encodeURIComponent(demand)}/redrive`;
   let [redriven, left] = [0, Infinity];
   for (;;) {
@@ -86,10 +93,11 @@ async function redriveAt(
     const body = JSON.stringify({ state, code, olderThan, limit: batch });
     const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
     const result = response.ok ? redriveResponse.safeParse(response.body).data : undefined;
-    if (result === undefined) return { redriven, left: 0, failure: response };
+    if (result === undefined) return { redriven, left: 0, skipped: 0, failure: response };
     redriven += result.redriven;
     left = Math.min(result.left, left - result.redriven);
-    if (result.redriven < batch || redriven >= limit || left <= 0) return { redriven, left };
+    if (result.redriven < batch || redriven >= limit || left <= 0)
+      return { ...result, redriven, left };
   }
 }
 
@@ -135,16 +143,18 @@ function formatResult(
     readonly state: RedriveRequest["state"];
     readonly redriven: number;
     readonly left: number;
+    readonly skipped: number;
     readonly full: boolean;
   },
   problems: readonly string[],
 ): string {
-  const { demand, state = "dead", redriven, left, full } = facts;
+  const { demand, state = "dead", redriven, left, skipped, full } = facts;
   const items = redriven === 1 ? "item" : "items";
   const lines = [`redriven ${redriven} ${state} ${items} of ${demand}; ${left} left`];
   const why =
     "The queue is full, or their unique keys have newer requests. Run the command again when it " +
     "has room. A redrive of one ticket says what stops that item.";
+  if (skipped > 0) lines.push(`${skipped} skipped, because their unique keys have newer requests.`);
   if (full) lines.push(why);
   return `${[...lines, ...problems].join("\n")}\n`;
 }

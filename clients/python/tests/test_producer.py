@@ -3,7 +3,7 @@ import gc
 import threading
 import weakref
 from concurrent.futures import ThreadPoolExecutor
-from datetime import timedelta
+from datetime import datetime, timedelta
 from functools import partial
 from queue import SimpleQueue
 from typing import Any
@@ -87,6 +87,7 @@ def test_a_bad_add_is_refused_and_the_next_one_works(rig: Rig) -> None:
         ("INVALID_ARGUMENT", 1, {"priority": 10}),
         ("INVALID_ARGUMENT", 1, {"priority": -1}),
         ("INVALID_ARGUMENT", 1, {"delay_seconds": float("inf")}),
+        ("INVALID_ARGUMENT", 1, {"run_at": datetime(2020, 1, 1)}),
         ("INVALID_ARGUMENT", 1, {"ordering_key": "k" * 257}),
     ]
     for code, request, options in cases:

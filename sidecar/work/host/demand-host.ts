@@ -250,7 +250,10 @@ export class DemandHost implements ChannelHandler {
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
         if (reply.kind !== "deadItems") resolve(refusalOf(reply, noReply));
-        else resolve({ ok: true, value: { done: reply.sequences.length, left: reply.left } });
+        else {
+          const { sequences, left, skipped } = reply;
+          resolve({ ok: true, value: { done: sequences.length, left, skipped } });
+        }
       });
       this.#pump.handle({ type: "deadItems", call, action, selection });
     });

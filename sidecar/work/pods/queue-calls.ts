@@ -134,7 +134,11 @@ export class QueueCalls {
       request: deadItemsRequest(action, { ...query, limit }),
       read: (response) =>
         response?.case === "deadItemsDone"
-          ? { done: response.value.done, left: response.value.left }
+          ? {
+              done: response.value.done,
+              left: response.value.left,
+              skipped: response.value.skipped,
+            }
           : undefined,
     });
     const counted = await this.#repeat(callOf(0));

@@ -194,7 +194,8 @@ export class DemandCalls {
       this.#refuse(call, closed);
       return;
     }
-    const found = store.deadBefore(nowMs - (selection.olderThanMs ?? 0)).filter(matches(selection));
+    const dead = store.deadBefore(nowMs - (selection.olderThanMs ?? 0)).filter(matches(selection));
+    const found = dead.filter((it) => action === "discard" || !store.ready.uniqueKeys.hasNewer(it));
     const sequences: number[] = [];
     for (const item of found) {
       if (sequences.length >= selection.limit) break;
@@ -205,8 +206,9 @@ export class DemandCalls {
       } else break;
       sequences.push(item.sequence);
     }
-    const left = found.length - sequences.length;
-    this.#reply(call, { kind: "deadItems", action, sequences, left });
+    const [left, skipped] = [found.length - sequences.length, dead.length - found.length];
+    const counts = skipped === 0 ? { left } : { left, skipped };
+    this.#reply(call, { kind: "deadItems", action, sequences, ...counts });
   }
 
   /** Adds the delay that `runAt` means now. */

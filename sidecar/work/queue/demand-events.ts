@@ -183,6 +183,8 @@ export type DemandReply =
       readonly sequences: readonly number[];
       /** How many other matching items are still dead. */
       readonly left: number;
+      /** How many a newer request of their unique key keeps dead, if any. They are not `left`. */
+      readonly skipped?: number;
     }
   | { readonly kind: "refused"; readonly refusal: WorkRefusal };
 

@@ -42,6 +42,8 @@ export interface DeadItemsResult {
   readonly done: number;
   /** The number of matching items that are still dead. */
   readonly left: number;
+  /** How many a newer request of their unique key keeps dead, if any. They are not `left`. */
+  readonly skipped?: number | undefined;
   /** See `ItemsPage.pod`. */
   readonly pod?: string;
 }

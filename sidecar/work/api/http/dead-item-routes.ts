@@ -58,6 +58,13 @@ const stateSchema = {
 
 const count = { type: "integer", minimum: 0 } as const;
 
+const skipped = {
+  ...count,
+  description:
+    "Matching items that stay dead, because their unique key has a newer request. They do not " +
+    "count as `left`. Absent if there are none.",
+} as const;
+
 const onePodNote = "With `Memory` and `Disk`, the call covers only the queue of this pod.";
 
 interface DeadItemsSpec {
@@ -90,7 +97,12 @@ function deadItemsRoute(app: FastifyInstance, context: WorkContext, spec: DeadIt
         200: jsonResponse(`How many items were ${done}, and how many matching ones are left.`, {
           type: "object",
           required: [done, "left"],
-          properties: { [done]: count, left: count, pod: coveredPodSchema },
+          properties: {
+            [done]: count,
+            left: count,
+            ...(action === "redrive" && { skipped }),
+            pod: coveredPodSchema,
+          },
         }),
         ...problemResponses(
           "UNKNOWN_DEMAND",
@@ -130,6 +142,7 @@ export function redriveItemsRoute(
     summary: "Tries dead items again, or runs retries now. The oldest go first.",
     description:
       "The call stops at `limit`, or when the queue is full. Repeat it while `left` is above 0. " +
+      "Items whose unique key has a newer request stay dead, and count only as `skipped`. " +
       onePodNote,
   });
 }

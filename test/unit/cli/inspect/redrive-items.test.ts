@@ -32,6 +32,20 @@ const elsewhere: OpsResult = {
 };
 
 describe("redrive", () => {
+  test("reports items with newer requests as skipped, and not as a full queue", async () => {
+    const response: OpsResult = {
+      ok: true,
+      status: 200,
+      body: { redriven: 0, left: 0, skipped: 3 },
+    };
+    const answer = await redriveItems([place("web-0", response)], request);
+    expect(answer).toMatchObject({
+      body: { skipped: 3 },
+      text: withFacts("3 skipped"),
+      good: true,
+    });
+  });
+
   test("continues from queue to queue with the remaining limit", async () => {
     const calls: OpsRequest[] = [];
     const of = [

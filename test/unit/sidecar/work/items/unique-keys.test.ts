@@ -243,7 +243,7 @@ test("no redrive undoes a newer request, even after its outcome is gone and a fa
   expect(rig.redrive(older)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
   const selection = { limit: 9 };
   expect(rig.handle({ type: "deadItems", call: 99, action: "redrive", selection })).toMatchObject([
-    { reply: { sequences: [other] } },
+    { reply: { sequences: [other], left: 0, skipped: 1 } },
   ]);
 });
 

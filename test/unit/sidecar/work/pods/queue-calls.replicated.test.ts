@@ -41,6 +41,18 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
     expect(pods.warnings).toEqual([]);
   });
 
+  test("a redrive counts the items that it skips for newer requests", async () => {
+    const pods = await ReplicatedPods.start();
+    const pod = pods.role(role);
+    for (let count = 0; count < 2; count++) {
+      await pods.add(pod, { uniqueKey: "x" });
+      await pods.work({ kind: "reject", error });
+    }
+    if (role !== "primary") await pods.kill(pods.role("primary"));
+    const all = pod.work.deadItems("echo", "redrive", { limit: 9 }, "demand");
+    expect(await pods.value(all)).toEqual({ done: 1, left: 0, skipped: 1 });
+  });
+
   test("retries run now and holds are lifted, and a failover takes neither back", async () => {
     const pods = await ReplicatedPods.start();
     const pod = pods.role(role);
