@@ -129,7 +129,7 @@ function plotOptions(
     hooks: { setCursor: [({ cursor }) => onPoint(cursor.idx ?? undefined)] },
     scales: {
       partial: { range: [0, 1] },
-      x: { range: (_, first, last) => [Math.min(first, last - minSpanSeconds), last] },
+      x: { range: ({ data: [times] }) => timeRange(times) },
       y: { range: (_, __, highest) => yRange(highest) },
     },
     axes: [
@@ -167,6 +167,12 @@ function plotOptions(
       })),
     ],
   };
+}
+
+/** The limits that uPlot suggests for a single point are days apart. */
+function timeRange(seconds: ArrayLike<number> = []): [number, number] {
+  const last = seconds[seconds.length - 1] ?? 0;
+  return [Math.min(seconds[0] ?? 0, last - minSpanSeconds), last];
 }
 
 const trendSteps = 30;

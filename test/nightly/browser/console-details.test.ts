@@ -255,6 +255,9 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       await page.setViewportSize({ width: 1_280, height: name === "items" ? 720 : 400 });
       await page.emulateMedia({ colorScheme: name === "item" ? "dark" : "light" });
       await show(page, path);
+      // A stack trace has paths of this machine.
+      await page.evaluate(`for (const { firstChild: text } of document.querySelectorAll(".stack pre"))
+        text.data = text.data.replaceAll(${JSON.stringify(join(repository, "/"))}, "/app/")`);
       const png = await page.screenshot({ fullPage: name !== "items" });
       const file = join(repository, `docs/images/console/${name}.png`);
       if (isSavingScreenshots) writeFileSync(file, png);
