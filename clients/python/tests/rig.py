@@ -102,9 +102,12 @@ class Rig:
         *,
         socket: str | None = None,
         concurrency: int | None = None,
+        middleware: Any = None,
     ) -> None:
         """Runs a worker in this process."""
-        worker = spillway.Worker(socket=socket or self.worker_socket, grace_seconds=0)
+        worker = spillway.Worker(
+            socket=socket or self.worker_socket, grace_seconds=0, middleware=middleware
+        )
         contract = contract or spillway.JsonContract(self.name)
         worker.capability(self.name, contract, concurrency=concurrency)(function)
         stop = threading.Event()

@@ -13,7 +13,7 @@ def refused() -> OSError:
     return OSError(errno.ECONNREFUSED, "nobody listens")
 
 
-def caused(error: BaseException, cause: BaseException, link: str = "__cause__") -> BaseException:
+def caused(error: Exception, cause: Exception, link: str = "__cause__") -> Exception:
     setattr(error, link, cause)
     return error
 
@@ -49,9 +49,10 @@ def test_cycles_long_chains_and_hostile_exceptions_stay_within_the_limits() -> N
         def __str__(self) -> str:
             raise RuntimeError
 
-    error = innermost = HostileError()
+    innermost = HostileError()
+    error: Exception = innermost
     for _ in range(2000):
-        error = caused(ValueError("🐍\ud800" * 3000), error)  # type: ignore[assignment]
+        error = caused(ValueError("🐍\ud800" * 3000), error)
     innermost.__cause__ = error
     for raised in (error, innermost):
         sent = encode_error(raised)

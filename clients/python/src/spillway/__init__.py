@@ -6,7 +6,15 @@ to the logger `spillway`.
 """
 
 from spillway._contract import Contract, JsonContract, ProtobufContract
-from spillway._demand import AddOptions, AsyncDemand, AsyncTicket, Demand, Outcome, Ticket
+from spillway._demand import (
+    AddOptions,
+    AsyncDemand,
+    AsyncTicket,
+    Demand,
+    ItemStatus,
+    Outcome,
+    Ticket,
+)
 from spillway._errors import AddManyError, RejectError, RetryableError, SpillwayError, WorkerError
 from spillway._worker import Attempt, Worker, current_attempt
 
@@ -18,6 +26,7 @@ __all__ = [
     "Attempt",
     "Contract",
     "Demand",
+    "ItemStatus",
     "JsonContract",
     "Outcome",
     "ProtobufContract",

@@ -14,8 +14,7 @@ _MAX_STACK_LENGTH = 4096
 def chain_of(error: BaseException, *, with_context: bool) -> list[BaseException]:
     """Returns the exception, and then its causes, depth first.
 
-    Args:
-        with_context: Also follows an exception that was being handled, which may be unrelated.
+    `with_context` also follows an exception that was being handled, which may be unrelated.
     """
     chain: list[BaseException] = []
 

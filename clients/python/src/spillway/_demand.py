@@ -17,11 +17,12 @@ from spillway._errors import (
     SpillwayError,
     check_option,
     check_seconds,
+    cut,
     decode_error,
     to_ms,
 )
 from spillway._forks import forked_error, this_process
-from spillway._producer import Entry, Producer, closed_error
+from spillway._producer import Entry, Lookup, Producer, closed_error
 from spillway._stream import MAX_COMMAND_BYTES, check_connection, socket_path
 from spillway._tracing import span
 from spillway.app.v1 import work_pb2 as pb
@@ -78,6 +79,26 @@ class Outcome(Generic[Result]):
         if self.error is not None:
             raise self.error
         return cast(Result, self._value)
+
+
+@dataclass(frozen=True)
+class ItemStatus(Generic[Result]):
+    """An item at the moment of its lookup.
+
+    Attributes:
+        state: `ready` while it waits for a worker, `delayed` while it waits for its time, `leased`
+            while it runs, and then `done`, `dead`, `cancelled` or `expired`.
+        attempts: The attempts that have begun since it was added or last redriven.
+        failed_attempts: How many of them have failed.
+        progress: The last progress of the running attempt.
+        outcome: None until the item has finished.
+    """
+
+    state: str
+    attempts: int
+    failed_attempts: int
+    progress: str | None
+    outcome: Outcome[Result] | None
 
 
 def _read_outcome(sent: pb.Outcome, decode: Callable[[bytes], Result]) -> Outcome[Result]:
@@ -272,6 +293,23 @@ class _Demand(Generic[Request, Result]):
         if producer is not None:
             producer.close(grace_seconds)
 
+    def _start_lookup(self, ticket: str) -> tuple[Producer, Lookup]:
+        check_option("ticket", ticket, isinstance(ticket, str), "the id of a ticket")
+        # Tickets come from visitors, and an oversized message would end the stream for all items.
+        producer, lookup = self._producer(), Lookup(cut(ticket, 512))
+        producer.look_up(lookup)
+        return producer, lookup
+
+    def _status(self, lookup: Lookup) -> ItemStatus[Result] | None:
+        if not isinstance(item := lookup.response, pb.ItemStatus):
+            if item is None or item.code in ("UNKNOWN_TICKET", "OUTCOME_DROPPED"):
+                return None
+            raise item
+        decode = self._contract.decode_result
+        outcome = _read_outcome(item.outcome, decode) if item.HasField("outcome") else None
+        progress = item.progress or None
+        return ItemStatus(item.state, item.attempts, item.failed_attempts, progress, outcome)
+
     @contextmanager
     def _adding(self, request: Request, options: AddOptions) -> Iterator[tuple[Producer, Entry]]:
         """Sends an add. The block waits for its response."""
@@ -413,6 +451,19 @@ class Demand(_Demand[Request, Result]):
                 it._producer.wait(it._entry, it._entry.is_answered, None)
         return tickets
 
+    def lookup(self, ticket: str) -> ItemStatus[Result] | None:
+        """Reads an item of this Demand, whichever process or pod has added it, without waiting.
+
+        Returns:
+            None if the ticket is unknown, or its outcome is no longer retained.
+
+        Raises:
+            SpillwayError: For example `QUEUE_AWAY`, or `SIDECAR_UNREACHABLE` after 20 s.
+        """
+        producer, lookup = self._start_lookup(ticket)
+        producer.wait(lookup, lookup.has_ended, None)
+        return self._status(lookup)
+
     def close(self, grace_seconds: float = 0) -> None:
         """Waits up to `grace_seconds` for open outcomes, and disconnects.
 
@@ -449,6 +500,12 @@ class AsyncDemand(_Demand[Request, Result]):
             for it in reversed(tickets):
                 await it._producer.wait_async(it._entry, it._entry.is_answered)
         return tickets
+
+    async def lookup(self, ticket: str) -> ItemStatus[Result] | None:
+        """Reads an item like `Demand.lookup`."""
+        producer, lookup = self._start_lookup(ticket)
+        await producer.wait_async(lookup, lookup.has_ended)
+        return self._status(lookup)
 
     async def close(self, grace_seconds: float = 0) -> None:
         """Disconnects like `Demand.close`."""

@@ -7,6 +7,8 @@ the queue recognises by the producer's id and the entry's number. So no add is l
 
 An entry with a ticket lives only as long as somebody needs its outcome: the program's ticket, a
 waiter, a cancellation that may have to be sent again, or `on_outcome`.
+
+A lookup only reads, so it is sent again on the next stream. It has a limit apart from the window.
 """
 
 import asyncio
@@ -29,6 +31,9 @@ from spillway.app.v1 import work_pb2 as pb
 
 UNREACHABLE_LIMIT_SECONDS = 60.0
 _PATIENCE_SECONDS = 5
+_MAX_PENDING_LOOKUPS = 32
+_LOOKUP_SECONDS = 20.0
+"""A sidecar gives up on an absent queue before this time."""
 
 
 class Entry:
@@ -50,6 +55,18 @@ class Entry:
 
     def has_ended(self) -> bool:
         return self.end is not None
+
+
+class Lookup(Entry):
+    """One lookup. It is waited for like an add."""
+
+    def __init__(self, ticket: str) -> None:
+        super().__init__(None, 0)
+        self.ticket = ticket
+        self.response: pb.ItemStatus | SpillwayError | None = None
+
+    def has_ended(self) -> bool:
+        return self.response is not None
 
 
 class Producer(Stream):
@@ -87,6 +104,10 @@ class Producer(Stream):
         # The size of each pending command, by its number.
         self._pending: dict[int, int] = {}
         self._pending_bytes = 0
+        self._unsent_lookups: deque[Lookup] = deque()
+        # A lookup that has timed out stays here, because the sidecar still counts it.
+        self._sent_lookups: dict[int, Lookup] = {}
+        self._last_lookup = 0
         self._window = pb.ProducerOpened()
         self._down_since = time.monotonic()
         self._down_reason = f"The sidecar at {socket} does not respond."
@@ -108,6 +129,14 @@ class Producer(Stream):
                 if not entry.is_answered():
                     self._unanswered[entry.number] = entry
             self._backlog += entries
+            self._sendable.notify()
+
+    def look_up(self, lookup: Lookup) -> None:
+        """Sends a lookup."""
+        with self.lock:
+            if self._is_closed:
+                raise closed_error()
+            self._unsent_lookups.append(lookup)
             self._sendable.notify()
 
     def cancel(self, entry: Entry) -> None:
@@ -158,6 +187,7 @@ class Producer(Stream):
         with self.lock:
             self._is_closed = True
             self._settled.wait_for(lambda: not (self._entries or self._owed_count), grace_seconds)
+            self._fail_lookups(closed_error())
             must_flush = self._is_named or bool(self._cancelled)
             for entry in list(self._entries.values()):
                 self._end(entry, closed_error())
@@ -182,6 +212,11 @@ class Producer(Stream):
             self._end(entry, SpillwayError("CANCELLED", "The item was not sent."))
 
     def _fill(self) -> bool:
+        while self._unsent_lookups and len(self._sent_lookups) < _MAX_PENDING_LOOKUPS:
+            self._last_lookup += 1
+            lookup = self._sent_lookups[self._last_lookup] = self._unsent_lookups.popleft()
+            sent = pb.Lookup(number=self._last_lookup, ticket=lookup.ticket)
+            self._outbox.append(pb.ProduceRequest(commands=[{"lookup": sent}]).SerializeToString())
         request = pb.ProduceRequest()
         while self._backlog and len(self._pending) < self._window.window_commands:
             entry = self._backlog[0]
@@ -230,6 +265,8 @@ class Producer(Stream):
                         self._end(entry, error)
                 case "outcome":
                     self._take_outcome(event.outcome)
+                case "looked_up":
+                    self._take_lookup(event.looked_up)
         if self._is_closed:
             self._settled.notify_all()
 
@@ -243,6 +280,21 @@ class Producer(Stream):
         if self._handler is not None and not self._stopping.is_set():
             self._outcomes.put(outcome)
 
+    def _take_lookup(self, sent: pb.LookedUp) -> None:
+        if lookup := self._sent_lookups.pop(sent.number, None):
+            error = SpillwayError(sent.refusal.code, sent.refusal.message)
+            error.retry_after_seconds = sent.refusal.retry_after_ms / 1000 or None
+            lookup.response = sent.item if sent.HasField("item") else error
+            self._step(lookup)
+
+    def _fail_lookups(self, error: SpillwayError, older_than_seconds: float = 0) -> None:
+        latest = time.monotonic() - older_than_seconds
+        for lookup in (*self._sent_lookups.values(), *self._unsent_lookups):
+            if not lookup.has_ended() and lookup.waiting_since <= latest:
+                lookup.response = SpillwayError(error.code, error.message)
+                self._step(lookup)
+        self._unsent_lookups = deque(it for it in self._unsent_lookups if not it.has_ended())
+
     def _ended(self, error: SpillwayError, is_refusal: bool) -> None:
         if self._window.window_commands:
             self._down_since = time.monotonic()
@@ -250,7 +302,10 @@ class Producer(Stream):
         self._window, self._pending, self._pending_bytes = pb.ProducerOpened(), {}, 0
         self._owed_count = 0
         self._settled.notify_all()
+        self._unsent_lookups += self._sent_lookups.values()
+        self._sent_lookups.clear()
         if is_refusal:
+            self._fail_lookups(error)
             # Only the queue can say whether it has an add that was sent, so that one waits.
             for entry in [it for it in self._unanswered.values() if not it.was_sent]:
                 self._end(entry, SpillwayError(error.code, error.message))
@@ -288,6 +343,8 @@ class Producer(Stream):
                     since = max(entry.waiting_since, self._down_since)
                     if now - since >= UNREACHABLE_LIMIT_SECONDS:
                         self._end(entry, self._unreachable_error(entry))
+                silence = f"The sidecar has not responded to a lookup for {_LOOKUP_SECONDS:g} s."
+                self._fail_lookups(SpillwayError(UNREACHABLE, silence), _LOOKUP_SECONDS)
                 oldest = next(iter(self._unanswered.values()), None)
                 reason = self._down_reason
                 if self._is_open:

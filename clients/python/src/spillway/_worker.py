@@ -21,7 +21,14 @@ import time
 import traceback
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    AsyncExitStack,
+    ExitStack,
+    contextmanager,
+    suppress,
+)
 from contextvars import ContextVar
 from datetime import UTC, datetime
 from functools import partial
@@ -62,6 +69,7 @@ class Attempt:
 
     Attributes:
         ticket: The id of the item, the same in every attempt.
+        capability: The name of the Capability.
         number: From 1.
         holds: How often the item was failed with `hold_key_seconds`. `number` does not count those.
         scheduled_at: The time of the item's schedule, or its `run_at`, in UTC. Otherwise None.
@@ -74,6 +82,7 @@ class Attempt:
 
     def __init__(self, stream: "_WorkStream", item: pb.Item) -> None:
         self.ticket = item.ticket
+        self.capability: str = stream._name
         self.number = item.attempt
         self.holds = item.holds
         self.scheduled_at = (
@@ -110,6 +119,11 @@ def current_attempt() -> Attempt:
     return _current.get()
 
 
+_Middleware = Callable[
+    [Any, Attempt], AbstractContextManager[Any] | AbstractAsyncContextManager[Any]
+]
+
+
 class _WorkStream(Stream):
     def __init__(
         self,
@@ -118,12 +132,13 @@ class _WorkStream(Stream):
         contract: Contract,
         function: Callable[[Any], Any],
         concurrency: int | None,
+        middleware: _Middleware | None,
     ) -> None:
         opening = pb.OpenWorker(capability=name, contract=contract.description)
         request = pb.WorkRequest(commands=[pb.WorkCommand(open=opening)]).SerializeToString()
         super().__init__(f"Capability {name}", socket, "Work", pb.WorkResponse, request)
         self._name, self._contract, self._function = name, contract, function
-        self._concurrency = concurrency
+        self._concurrency, self._middleware = concurrency, middleware
         self._slots = self._credit = self._thread_count = 0
         self._running: set[Attempt] = set()
         # The attempts of the open stream that are not settled, by delivery.
@@ -266,11 +281,33 @@ class _WorkStream(Stream):
         while (attempt := self._queue.get()) and not self.is_inherited():
             attempt._thread_id = threading.get_ident()
             with self._attempting(attempt) as settle:
-                self._complete(settle, self._call(attempt, self._request(attempt)))
+                self._complete(settle, self._run_plain(attempt, self._request(attempt)))
 
     async def _work_async(self, attempt: Attempt) -> None:
         with self._attempting(attempt) as settle, self._interruptible(attempt):
-            self._complete(settle, await resolve(self._function(self._request(attempt))))
+            self._complete(settle, await self._run_async(attempt, self._request(attempt)))
+
+    def _run_plain(self, attempt: Attempt, request: Any) -> Any:
+        """Runs the middleware in the function's thread, whose connections it may have to close."""
+        if self._middleware is None:
+            return self._call(attempt, request)
+        with ExitStack() as stack:
+            around: Any = self._middleware(request, attempt)
+            stack.enter_context(around)
+            return self._call(attempt, request)
+        return None  # The middleware has suppressed an exception.
+
+    async def _run_async(self, attempt: Attempt, request: Any) -> Any:
+        if self._middleware is None:
+            return await resolve(self._function(request))
+        async with AsyncExitStack() as stack:
+            around = self._middleware(request, attempt)
+            if isinstance(around, AbstractAsyncContextManager):
+                await stack.enter_async_context(around)
+            else:
+                stack.enter_context(around)
+            return await resolve(self._function(request))
+        return None  # The middleware has suppressed an exception.
 
     def _call(self, attempt: Attempt, request: Any) -> Any:
         """Calls the function in this thread. The event loop awaits an awaitable that it returns."""
@@ -390,9 +427,23 @@ class Worker:
         socket: The path of the sidecar's socket. Default: `SPILLWAY_SOCKET`.
         grace_seconds: How long running functions may take at a shutdown. Their items then go to
             other workers, which does not count as an attempt.
+        middleware: Takes the request and the `Attempt`, and returns a context manager, which is
+            entered around each attempt in the function's own thread or task. It may be
+            asynchronous if all functions are `async`. If it suppresses an exception, the result
+            is None.
     """
 
-    def __init__(self, *, socket: str | None = None, grace_seconds: float = 25) -> None:
+    def __init__(
+        self,
+        *,
+        socket: str | None = None,
+        grace_seconds: float = 25,
+        middleware: _Middleware | None = None,
+    ) -> None:
+        is_valid = middleware is None or callable(middleware)
+        is_bare = inspect.isgeneratorfunction(middleware) or inspect.isasyncgenfunction(middleware)
+        check_option("middleware", middleware, is_valid and not is_bare, "a @contextmanager")
+        self._middleware = middleware
         check_seconds("grace_seconds", grace_seconds)
         self._socket, self._grace_seconds = socket, grace_seconds
         self._capabilities: dict[str, tuple[Contract, Callable[[Any], Any], int | None]] = {}
@@ -484,7 +535,10 @@ class Worker:
             return
         socket, stopped = socket_path(self._socket), threading.Event()
         _forks.workers.add(stopped)
-        streams = [_WorkStream(socket, name, *rest) for name, rest in self._capabilities.items()]
+        streams = [
+            _WorkStream(socket, name, *rest, self._middleware)
+            for name, rest in self._capabilities.items()
+        ]
         threading.Thread(
             target=_watch, args=(streams, stopped, give_up), name="spillway watchdog", daemon=True
         ).start()

@@ -53,7 +53,7 @@ test("any callable does the work, and a generator, which would not, is refused",
 test("a thrown value that cannot even be inspected fails its attempt", async () => {
   const { proxy, revoke } = Proxy.revocable({}, {});
   revoke();
-  expect(await open(() => Promise.reject(proxy)).settle()).toMatchObject({ case: "fail" });
+  expect(await open(() => Promise.reject(proxy as Error)).settle()).toMatchObject({ case: "fail" });
 });
 
 test.each([{ concurency: 2 }, { middleware: [] }, { exitWhenStuckMs: -1 }])(

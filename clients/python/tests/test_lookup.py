@@ -1,0 +1,58 @@
+import asyncio
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from rig import WAIT_SECONDS, Rig, eventually
+
+from spillway import Demand, ItemStatus, JsonContract, SpillwayError, current_attempt
+
+
+def test_another_producer_follows_an_item_by_its_ticket(rig: Rig) -> None:
+    may_end = threading.Event()
+
+    def work(number: int) -> int:
+        current_attempt().progress("half")
+        may_end.wait(WAIT_SECONDS)
+        return 2 * number
+
+    ticket, other = rig.demand().add(21), rig.demand()
+    assert other.lookup(ticket.id) == ItemStatus("ready", 0, 0, None, None)
+    rig.work(work)
+    eventually(lambda: other.lookup(ticket.id) == ItemStatus("leased", 1, 0, "half", None))
+    may_end.set()
+    done = ItemStatus("done", 1, 0, None, ticket.outcome())
+
+    async def many() -> list[object]:
+        async with rig.async_demand() as demand:
+            return [*await asyncio.gather(*(demand.lookup(ticket.id) for _ in range(100)))]
+
+    assert asyncio.run(many()) == [done] * 100
+
+
+def test_no_text_of_a_visitor_is_an_error(rig: Rig) -> None:
+    demand = rig.demand()
+    assert [demand.lookup(text) for text in ("", "?", "\ud800", "x" * 2**25)] == [None] * 4
+
+
+def test_a_lookup_whose_response_was_lost_is_sent_again(rig: Rig) -> None:
+    proxy = rig.proxy(rig.producer_socket)
+    demand = rig.demand(socket=proxy.path)
+    ticket = demand.add(None)
+    proxy.drops_responses = True
+    with ThreadPoolExecutor(1) as pool:
+        found = pool.submit(demand.lookup, ticket.id)
+        eventually(lambda: demand._producer()._sent_lookups)
+        proxy.cut()
+        assert found.result() is not None
+
+
+def test_a_lookup_fails_without_its_demand_or_its_sidecar(
+    rig: Rig, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    unknown = Demand("unknown", JsonContract("unknown"), socket=rig.producer_socket)
+    with unknown, pytest.raises(SpillwayError, match="UNKNOWN_DEMAND"):
+        unknown.lookup("ticket")
+    monkeypatch.setattr("spillway._producer._LOOKUP_SECONDS", 0)
+    with pytest.raises(SpillwayError, match="SIDECAR_UNREACHABLE"):
+        rig.demand(socket=str(rig.folder / "none.sock")).lookup("ticket")
