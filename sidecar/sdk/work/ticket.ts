@@ -28,7 +28,7 @@ export class TicketEntry<Req, Res> {
   isAwaited = false;
   /** The number of its add. 0 if it was refused at once. */
   number = 0;
-  /** The ticket's `cancel` until the item is accepted. A program may retain it without the ticket. */
+  /** The ticket's `cancel`, until the item is accepted. It may outlive the ticket. */
   cancel: (() => void) | undefined;
   readonly #id = Promise.withResolvers<string>();
   readonly #outcome = Promise.withResolvers<Outcome<Res>>();
