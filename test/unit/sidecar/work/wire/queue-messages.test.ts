@@ -34,15 +34,16 @@ test.each<MessageInitShape<typeof ItemSchema>>([
   // With these no provider could be told of it, nor another pod: their sessions would end.
   { ticket: "no ticket" },
   { traceparent: "x".repeat(257) },
-  { errors: [{ message: "x".repeat(32_769) }] },
-  { errors: [{ worker: "x".repeat(32_769) }] },
+  { errors: [{ message: "x".repeat(36_865) }] },
+  { errors: [{ stack: "x".repeat(36_865) }] },
+  { errors: [{ worker: "x".repeat(36_865) }] },
   { errors: [{ startedMsAgo: Number.NaN }] },
   { worker: "x".repeat(257) },
   { durationMs: Infinity },
   { lease: { incarnation: 2n ** 53n - 1n } },
   { lease: { nodeId: "x".repeat(513) } },
   { lease: { capability: "x".repeat(513) } },
-  { outcome: { kind: { case: "error", value: { details: "x".repeat(32_769) } } } },
+  { outcome: { kind: { case: "error", value: { details: "x".repeat(36_865) } } } },
 ])("an item of another pod with %o is refused", (wrong) => {
   expect(told(wrong)).toBeUndefined();
   expect(told({ deadlineInMs: -5, delivery: 3 })).toBeDefined();
@@ -54,9 +55,9 @@ test.each<MessageInitShape<typeof ItemInfoSchema>>([
   { progress: { reportedMsAgo: NaN } },
   { details: { durationMs: Infinity } },
   { details: { worker: "x".repeat(257) } },
-  { details: { errors: [{ message: "x".repeat(32_769) }] } },
+  { details: { errors: [{ message: "x".repeat(36_865) }] } },
   { details: { errors: [{ startedMsAgo: NaN }] } },
-  { outcome: { kind: { case: "error", value: { details: "x".repeat(32_769) } } } },
+  { outcome: { kind: { case: "error", value: { details: "x".repeat(36_865) } } } },
 ])("a response of another pod with %o is refused", (wrong) => {
   expect(shown(wrong)).toBeUndefined();
   expect(shown({ createdMsAgo: 5.5, details: { errors: [{}] } })).toBeDefined();
@@ -72,7 +73,12 @@ test("the largest item with the longest errors still fits into a valid message",
     submitter: letters(256),
     orderingKey: "😀".repeat(256),
     idempotencyKey: letters(256),
-    errors: Array.from({ length: 10 }, () => ({ code: letters(64), message: letters(960) })),
+    errors: Array.from({ length: 10 }, (_, index) => ({
+      code: letters(64),
+      message: letters(960),
+      worker: letters(64),
+      stack: index === 9 ? letters(4_096) : undefined,
+    })),
     outcome: { kind: { case: "error", value: error } },
   } as const;
   expect(bytesOfRecord(item).length).toBeLessThan(wireLimits.maxMessageBytes);
