@@ -170,11 +170,10 @@ test("sessions are listed and revoked by tag or query, without exposing ids or v
   expect((await client.read("tiers", {})).tiers).toMatchObject([
     { name: tier, isShared: true, fronts: 2, indexes: ["users"] },
   ]);
-  await eventually(async () => {
-    const [row] = (await client.read("tiers", {})).tiers;
-    expect(row?.sessions).toBe(3);
-    expect(new Set(row?.reliefs.map(({ state }) => state))).toEqual(new Set(["ready"]));
-  });
+  const stored = { sessions: 3, desiredReliefs: 1, reliefs: [{ state: "ready", replicas: 3 }] };
+  await eventually(async () =>
+    expect((await client.read("tiers", {})).tiers).toMatchObject([stored]),
+  );
   const [byTag, byQuery] = [
     { tier, tag: "ann" },
     { tier, index: "users", query: "@user:{ann}" },
