@@ -63,7 +63,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       await expectText(page.locator(".timeline"), /at mailer-eu-0[^]*refused the password/);
       expect(await page.content()).not.toContain("@example.com");
       await use(button(page, "Show request and result"));
-      await expectText(page.locator("pre").first(), /"to": "customer-\d+@example.com"/);
+      await expectText(page.locator(".prose pre").first(), /"to": "customer-\d+@example.com"/);
 
       shop.setRepaired(true);
       await use(link(page, "order-mails"));
