@@ -151,10 +151,7 @@ function formatResult(
   const { demand, state = "dead", redriven, left, skipped, full } = facts;
   const items = redriven === 1 ? "item" : "items";
   const lines = [`redriven ${redriven} ${state} ${items} of ${demand}; ${left} left`];
-  const why =
-    "The queue is full, or their unique keys have newer requests. Run the command again when it " +
-    "has room. A redrive of one ticket says what stops that item.";
   if (skipped > 0) lines.push(`${skipped} skipped, because their unique keys have newer requests.`);
-  if (full) lines.push(why);
+  if (full) lines.push("The queue is full. Run the command again when it has room.");
   return `${[...lines, ...problems].join("\n")}\n`;
 }
