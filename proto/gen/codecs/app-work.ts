@@ -33,7 +33,7 @@ export function readContract(from: WireReader, end: number): pb.Contract {
 
 export function writeApplicationError(to: WireWriter, it: Init<pb.ApplicationError>): number {
   const end = to.size;
-  if (it.stack !== undefined) to.string(282, it.stack);
+  if (it.stack !== undefined) to.string(42, it.stack);
   if (it.details !== undefined && it.details !== "") to.string(34, it.details);
   if (it.retryable !== undefined && it.retryable !== false) to.bool(24, it.retryable);
   if (it.message !== undefined && it.message !== "") to.string(18, it.message);
@@ -49,7 +49,7 @@ export function readApplicationError(from: WireReader, end: number): pb.Applicat
     case 18: it.message = from.string(); break;
     case 24: it.retryable = from.bool(); break;
     case 34: it.details = from.string(); break;
-    case 282: it.stack = from.string(); break;
+    case 42: it.stack = from.string(); break;
     default: from.skip(tag);
   }
   return it;
@@ -73,7 +73,7 @@ export function readProduceRequest(from: WireReader, end: number): pb.ProduceReq
 
 export function writeProduceCommand(to: WireWriter, it: Init<pb.ProduceCommand>): number {
   const end = to.size;
-  if (it.kind?.case === "lookup") to.uint32(282, writeLookup(to, it.kind.value));
+  if (it.kind?.case === "lookup") to.uint32(50, writeLookup(to, it.kind.value));
   if (it.kind?.case === "acknowledge") to.string(42, it.kind.value);
   if (it.kind?.case === "cancel") to.string(34, it.kind.value);
   if (it.kind?.case === "watch") to.uint32(26, writeWatch(to, it.kind.value));
@@ -91,7 +91,7 @@ export function readProduceCommand(from: WireReader, end: number): pb.ProduceCom
     case 26: it.kind = { case: "watch", value: readWatch(from, from.end()) }; break;
     case 34: it.kind = { case: "cancel", value: from.string() }; break;
     case 42: it.kind = { case: "acknowledge", value: from.string() }; break;
-    case 282: it.kind = { case: "lookup", value: readLookup(from, from.end()) }; break;
+    case 50: it.kind = { case: "lookup", value: readLookup(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -257,7 +257,7 @@ export function readProduceResponse(from: WireReader, end: number): pb.ProduceRe
 
 export function writeProduceEvent(to: WireWriter, it: Init<pb.ProduceEvent>): number {
   const end = to.size;
-  if (it.kind?.case === "lookedUp") to.uint32(282, writeLookedUp(to, it.kind.value));
+  if (it.kind?.case === "lookedUp") to.uint32(42, writeLookedUp(to, it.kind.value));
   if (it.kind?.case === "outcome") to.uint32(34, writeOutcome(to, it.kind.value));
   if (it.kind?.case === "refused") to.uint32(26, writeAddRefused(to, it.kind.value));
   if (it.kind?.case === "added") to.uint32(18, writeAdded(to, it.kind.value));
@@ -273,7 +273,7 @@ export function readProduceEvent(from: WireReader, end: number): pb.ProduceEvent
     case 18: it.kind = { case: "added", value: readAdded(from, from.end()) }; break;
     case 26: it.kind = { case: "refused", value: readAddRefused(from, from.end()) }; break;
     case 34: it.kind = { case: "outcome", value: readOutcome(from, from.end()) }; break;
-    case 282: it.kind = { case: "lookedUp", value: readLookedUp(from, from.end()) }; break;
+    case 42: it.kind = { case: "lookedUp", value: readLookedUp(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;

@@ -8,7 +8,7 @@ export const itemCodec = new Codec(writeItem, readItem);
 
 export function writeToQueue(to: WireWriter, it: Init<pb.ToQueue>): number {
   const end = to.size;
-  if (it.kind?.case === "liftHolds") to.uint32(242, writeLiftHoldsCall(to, it.kind.value));
+  if (it.kind?.case === "liftHolds") to.uint32(98, writeLiftHoldsCall(to, it.kind.value));
   if (it.kind?.case === "describe") to.uint32(90, writeDescribe(to, it.kind.value));
   if (it.kind?.case === "deadItems") to.uint32(74, writeDeadItemsCall(to, it.kind.value));
   if (it.kind?.case === "list") to.uint32(66, writeListCall(to, it.kind.value));
@@ -26,7 +26,7 @@ export function readToQueue(from: WireReader, end: number): pb.ToQueue {
     case 66: it.kind = { case: "list", value: readListCall(from, from.end()) }; break;
     case 74: it.kind = { case: "deadItems", value: readDeadItemsCall(from, from.end()) }; break;
     case 90: it.kind = { case: "describe", value: readDescribe(from, from.end()) }; break;
-    case 242: it.kind = { case: "liftHolds", value: readLiftHoldsCall(from, from.end()) }; break;
+    case 98: it.kind = { case: "liftHolds", value: readLiftHoldsCall(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -130,7 +130,7 @@ export function readListCall(from: WireReader, end: number): pb.ListCall {
 
 export function writeDeadItemsCall(to: WireWriter, it: Init<pb.DeadItemsCall>): number {
   const end = to.size;
-  if (it.delayed !== undefined && it.delayed !== false) to.bool(240, it.delayed);
+  if (it.delayed !== undefined && it.delayed !== false) to.bool(48, it.delayed);
   if (it.olderThanMs !== undefined && it.olderThanMs !== 0) to.double(41, it.olderThanMs);
   if (it.code !== undefined) to.string(34, it.code);
   for (let at = it.tickets?.length ?? 0; at-- > 0; ) to.string(26, it.tickets![at]!);
@@ -148,7 +148,7 @@ export function readDeadItemsCall(from: WireReader, end: number): pb.DeadItemsCa
     case 26: it.tickets.push(from.string()); break;
     case 34: it.code = from.string(); break;
     case 41: it.olderThanMs = from.double(); break;
-    case 240: it.delayed = from.bool(); break;
+    case 48: it.delayed = from.bool(); break;
     default: from.skip(tag);
   }
   return it;
@@ -454,7 +454,7 @@ export function readSystemError(from: WireReader, end: number): pb.SystemError {
 
 export function writeAttemptError(to: WireWriter, it: Init<pb.AttemptError>): number {
   const end = to.size;
-  if (it.stack !== undefined) to.string(282, it.stack);
+  if (it.stack !== undefined) to.string(50, it.stack);
   if (it.durationMs !== undefined && it.durationMs !== 0) to.double(41, it.durationMs);
   if (it.startedMsAgo !== undefined && it.startedMsAgo !== 0) to.double(33, it.startedMsAgo);
   if (it.worker !== undefined && it.worker !== "") to.string(26, it.worker);
@@ -472,7 +472,7 @@ export function readAttemptError(from: WireReader, end: number): pb.AttemptError
     case 26: it.worker = from.string(); break;
     case 33: it.startedMsAgo = from.double(); break;
     case 41: it.durationMs = from.double(); break;
-    case 282: it.stack = from.string(); break;
+    case 50: it.stack = from.string(); break;
     default: from.skip(tag);
   }
   return it;

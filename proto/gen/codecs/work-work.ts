@@ -316,7 +316,7 @@ export function readNotReady(from: WireReader, end: number): pb.NotReady {
 
 export function writeApplicationError(to: WireWriter, it: Init<pb.ApplicationError>): number {
   const end = to.size;
-  if (it.stack !== undefined) to.string(282, it.stack);
+  if (it.stack !== undefined) to.string(42, it.stack);
   if (it.details !== undefined && it.details !== "") to.string(34, it.details);
   if (it.retryable !== undefined && it.retryable !== false) to.bool(24, it.retryable);
   if (it.message !== undefined && it.message !== "") to.string(18, it.message);
@@ -332,7 +332,7 @@ export function readApplicationError(from: WireReader, end: number): pb.Applicat
     case 18: it.message = from.string(); break;
     case 24: it.retryable = from.bool(); break;
     case 34: it.details = from.string(); break;
-    case 282: it.stack = from.string(); break;
+    case 42: it.stack = from.string(); break;
     default: from.skip(tag);
   }
   return it;
