@@ -34,6 +34,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   sessions: files("sessions"),
   work: files("work"),
   frameworks: ["npm run test:frameworks"],
+  "python-servers": files("servers"),
   seeds: [
     `SEED=${seed} npx vitest run --project unit --project component`,
     `SEED=${seed} npm run test:programs -- redis/listener streams/bad-input`,
