@@ -252,6 +252,18 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(node.settled.map(({ verb }) => verb.kind)).toEqual(["release", "complete"]);
   });
 
+  test("cancels no shared item by giving up on an add that has no ticket yet", async () => {
+    const [queue, options] = [demand(), { idempotencyKey: "order-1" }];
+    const acknowledged = queue.addWorkItem({ value: "a" }, options);
+    await acknowledged.id;
+    const givenUp = queue.addWorkItem({ value: "a" }, options);
+    givenUp.cancel();
+    await givenUp.id;
+    await queue.addWorkItem({ value: "behind any cancellation" }).id;
+    capability((item) => item);
+    expect(await acknowledged.outcome).toMatchObject({ kind: "result" });
+  });
+
   test("gets the outcome of an item that another Demand object added with the same key", async () => {
     const options = { idempotencyKey: "order-1" };
     const first = demand().addWorkItem({ value: "a" }, options);

@@ -156,10 +156,16 @@ export class Producer<Item> {
     return add.number;
   }
 
-  /** Cancels an add locally if it was never sent, and otherwise asks its queue to cancel it. */
+  /**
+   * Cancels an add locally if it was never sent, and otherwise asks its queue to cancel it. A
+   * pending add with an idempotency key or a unique key continues: its item may be that of an
+   * earlier add, or become that of a later one before the cancellation could be sent.
+   */
   cancel(number: number): void {
     const add = this.#adds.get(number);
     if (add === undefined || add.isCancelled) return;
+    const mayBeShared = (add.options.idempotencyKey ?? add.options.uniqueKey) !== undefined;
+    if (mayBeShared && add.wasSent && add.ticket === undefined) return;
     add.isCancelled = true;
     if (add.ticket !== undefined) this.#send({ case: "cancel", value: add.ticket });
     else if (!add.wasSent) {

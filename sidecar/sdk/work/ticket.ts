@@ -14,7 +14,11 @@ export interface Ticket<Res> {
    * `RejectError` in the worker, or lower the Demand's `retry.maxAttempts`.
    */
   readonly outcome: Promise<Outcome<Res>>;
-  /** Cancels the item. If this came in time, the outcome is `CANCELLED`. */
+  /**
+   * Cancels the item. If this came in time, the outcome is `CANCELLED`. Other adds may share an
+   * item with an `idempotencyKey` or a `uniqueKey`. So once such an add was sent, this has no
+   * effect until `id` has resolved.
+   */
   cancel(): void;
 }
 
