@@ -145,6 +145,16 @@ The SDK throws them as \`SdkError\`, with the code in \`code\`.
 
 ${wordTable("sidecar/sdk/sdk-error.ts", "SdkErrorCode")}
 
+The [Python client](python.md#errors) raises \`SpillwayError\`. It also has these codes:
+
+${table(
+  ["code", "meaning"],
+  [
+    ["`FORKED`", "A forked child has used an object that only works in its parent."],
+    ["`WORKER_STUCK`", "Cancelled functions have held all slots of a Capability for a minute."],
+  ],
+)}
+
 ## Why two sidecars disconnect
 
 You see these codes in logs, in \`GET /v1/peers\` and in metrics.

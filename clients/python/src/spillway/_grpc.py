@@ -2,8 +2,8 @@
 
 The client does not use grpcio, whose C threads block gevent and do not survive a fork. Python's
 own sockets work with both. The library h2 is not used either: it refuses every frame after a
-GOAWAY, which a sidecar sends before its last events. Only what a sidecar sends is understood, so
-there is no padding, no CONTINUATION and no compression.
+GOAWAY, which may overtake the sidecar's last events. Only what a sidecar sends is understood,
+so there is no padding, no CONTINUATION and no compression.
 
 Sources: RFC 9113, and https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
 """
