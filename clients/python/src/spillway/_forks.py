@@ -18,6 +18,7 @@ import socket
 import sys
 import threading
 import traceback
+from collections.abc import Callable
 from contextlib import suppress
 from typing import NoReturn
 
@@ -39,6 +40,19 @@ _signal_masks: dict[int, set[int | signal.Signals]] = {}
 def this_process() -> tuple[int, int]:
     """Returns a value that differs from that of every ancestor."""
     return os.getpid(), _fork_count
+
+
+def daemon(name: str, target: Callable[..., object], *arguments: object) -> threading.Thread:
+    """Returns a thread that has not started. Its target must return if it is in a child."""
+    process = this_process()
+
+    def run() -> None:
+        target(*arguments)
+        if process != this_process():
+            # A child has forgotten this thread, so its end would print a KeyError.
+            threading.Event().wait()
+
+    return threading.Thread(target=run, name=f"spillway {name}", daemon=True)
 
 
 def forked_error(what: str, advice: str) -> SpillwayError:

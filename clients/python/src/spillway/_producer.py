@@ -25,7 +25,7 @@ from weakref import WeakValueDictionary
 
 from spillway._awaitables import await_in_thread
 from spillway._errors import SpillwayError
-from spillway._forks import leave_child
+from spillway._forks import daemon, leave_child
 from spillway._stream import REMINDER_SECONDS, UNREACHABLE, Stream, log
 from spillway.app.v1 import work_pb2 as pb
 
@@ -88,9 +88,7 @@ class Producer(Stream):
         # This loop awaits what the handler returns. It is the one that has last waited here.
         self._loop = loop
         self._outcomes: queue.SimpleQueue[pb.Outcome | None] = queue.SimpleQueue()
-        self._handling = threading.Thread(
-            target=self._handle_outcomes, name=f"spillway {title} on_outcome", daemon=True
-        )
+        self._handling = daemon(f"{title} on_outcome", self._handle_outcomes)
         self._last_number = 0
         self._entries: MutableMapping[int, Entry] = WeakValueDictionary() if handler is None else {}
         # These retain entries. A task that waits has no other reference from outside itself.
@@ -116,7 +114,7 @@ class Producer(Stream):
         if handler is not None:
             self._handling.start()
         self._thread.start()
-        threading.Thread(target=self._watch_adds, name=f"spillway {title}", daemon=True).start()
+        daemon(title, self._watch_adds).start()
 
     def add(self, entries: list[Entry]) -> None:
         """Sends adds, and watches the entries that have a ticket already."""

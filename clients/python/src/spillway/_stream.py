@@ -86,7 +86,7 @@ class Stream(ABC):
         self._opening = opening
         self._process = _forks.this_process()
         self._connection: sockets.socket | None = None
-        self._thread = threading.Thread(target=self._run, name=f"spillway {title}", daemon=True)
+        self._thread = _forks.daemon(title, self._run)
 
     def is_inherited(self) -> bool:
         """Returns whether this is a forked child, which must not even take the lock."""
@@ -163,9 +163,7 @@ class Stream(ABC):
         return SpillwayError(code, unquote(call.headers.get("grpc-message", ""))), is_refusal
 
     def _exchange(self, call: Call, connection: sockets.socket) -> None:
-        writer = threading.Thread(
-            target=self._write, args=(call, connection), name=self._thread.name, daemon=True
-        )
+        writer = _forks.daemon(self.title, self._write, call, connection)
         with self.lock:
             if self._stopping.is_set():
                 return

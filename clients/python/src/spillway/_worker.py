@@ -267,7 +267,7 @@ class _WorkStream(Stream):
         # A ThreadPoolExecutor would keep the process alive after the grace: it joins its threads.
         while self._thread_count < len(self._running):
             self._thread_count += 1
-            threading.Thread(target=self._work, name=f"spillway {self._name}", daemon=True).start()
+            _forks.daemon(self._name, self._work).start()
         for attempt in attempts:
             self._queue.put(attempt)
 
@@ -294,6 +294,7 @@ class _WorkStream(Stream):
         with ExitStack() as stack:
             around: Any = self._middleware(request, attempt)
             stack.enter_context(around)
+            stack.push(self._leave_if_forked)
             return self._call(attempt, request)
         return None  # The middleware has suppressed an exception.
 
@@ -306,8 +307,14 @@ class _WorkStream(Stream):
                 await stack.enter_async_context(around)
             else:
                 stack.enter_context(around)
+            stack.push(self._leave_if_forked)
             return await resolve(self._function(request))
         return None  # The middleware has suppressed an exception.
+
+    def _leave_if_forked(self, _: object, error: BaseException | None, __: object) -> None:
+        """Ends a child before the middleware can close what it shares with the parent."""
+        if self.is_inherited():
+            _forks.leave_child(error)
 
     def _call(self, attempt: Attempt, request: Any) -> Any:
         """Calls the function in this thread. The event loop awaits an awaitable that it returns."""
@@ -539,9 +546,7 @@ class Worker:
             _WorkStream(socket, name, *rest, self._middleware)
             for name, rest in self._capabilities.items()
         ]
-        threading.Thread(
-            target=_watch, args=(streams, stopped, give_up), name="spillway watchdog", daemon=True
-        ).start()
+        _forks.daemon("watchdog", _watch, streams, stopped, give_up).start()
         try:
             await asyncio.Event().wait()
         finally:
