@@ -159,3 +159,18 @@ def test_greenlets_add_and_work_at_once_although_gevent_patches_late(rig: Rig) -
     assert next_line(program) == str(list(range(8)))
     program.terminate()
     assert program.wait() == 0
+
+
+def test_no_thread_is_left_while_uwsgi_loads_the_application(rig: Rig) -> None:
+    rig.work(lambda request: request)
+    program = rig.program(
+        rig.producer_socket,
+        """
+        import sys, threading, types
+        sys.modules["uwsgi"] = types.SimpleNamespace(worker_id=lambda: 0, mule_id=lambda: 0)
+        demand = spillway.Demand(NAME, CONTRACT)
+        ticket = demand.add(7, delay_seconds=0.1)
+        print(threading.active_count(), ticket.result(), threading.active_count())
+        """,
+    )
+    assert next_line(program) == "1 7 1"

@@ -23,9 +23,9 @@ const servers = {
   "Gunicorn with gevent": `${gunicorn} -k gevent`,
   "Gunicorn with --preload": `${early} ${gunicorn} --preload`,
   "Gunicorn with --preload and gevent": `${early} ${gunicorn} --preload -k gevent`,
-  "Gunicorn with --preload after gevent's patch": `${early} PATCH_FIRST=1 ${gunicorn} --preload -k gevent`,
+  "Gunicorn with an early patch": `${early} PATCH_FIRST=1 ${gunicorn} --preload -k gevent`,
   uWSGI: uwsgi,
-  "uWSGI with threads, after an add": `${early} ${uwsgi} --threads 4 --py-call-uwsgi-fork-hooks`,
+  "uWSGI with threads, after an add": `${early} ${uwsgi} --threads 4`,
   "FastAPI in Uvicorn": "$VENV/bin/uvicorn asgi_app:app --port $PORT --workers 2",
 };
 

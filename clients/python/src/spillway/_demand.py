@@ -21,7 +21,7 @@ from spillway._errors import (
     decode_error,
     to_ms,
 )
-from spillway._forks import forked_error, this_process
+from spillway._forks import forked_error, is_loading_in_uwsgi, this_process
 from spillway._producer import Entry, Lookup, Producer, closed_error
 from spillway._stream import MAX_COMMAND_BYTES, check_connection, socket_path
 from spillway._tracing import span
@@ -151,6 +151,7 @@ class _Ticket(Generic[Result]):
         return not self._entry.has_ended()
 
     def _outcome(self) -> Outcome[Result]:
+        self._demand._after_call()
         end = self._entry.end
         if isinstance(end, pb.Outcome):
             return _read_outcome(end, self._demand._contract.decode_result)
@@ -280,6 +281,13 @@ class _Demand(Generic[Request, Result]):
                 atexit.register(self._close, 0)
             return self._producers[process]
 
+    def _after_call(self) -> None:
+        """Leaves no thread behind if uWSGI is about to fork (_forks.py)."""
+        if is_loading_in_uwsgi():
+            with self._lock():
+                if (producer := self._producers.get(this_process())) and producer.retire():
+                    del self._producers[this_process()]
+
     def _handle(self, sent: pb.Outcome) -> object:
         assert self._on_outcome is not None
         return self._on_outcome(_read_outcome(sent, self._contract.decode_result))
@@ -301,6 +309,7 @@ class _Demand(Generic[Request, Result]):
         return producer, lookup
 
     def _status(self, lookup: Lookup) -> ItemStatus[Result] | None:
+        self._after_call()
         if not isinstance(item := lookup.response, pb.ItemStatus):
             if item is None or item.code in ("UNKNOWN_TICKET", "OUTCOME_DROPPED"):
                 return None
@@ -364,6 +373,7 @@ class _Demand(Generic[Request, Result]):
             if not producer.is_inherited():
                 producer.abandon(entries)
             raise
+        self._after_call()
 
     def _entry(self, request: Request, options: AddOptions, traceparent: str | None) -> Entry:
         if unknown := options.keys() - AddOptions.__optional_keys__:

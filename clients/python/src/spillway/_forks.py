@@ -10,6 +10,9 @@ The hooks take away what a child shares with its parent:
 - The sockets. A child that outlived a worker would keep its stream open, and so its leases.
 - A worker's signal handlers. asyncio reports signals through a pipe, so a SIGTERM for the child
   would stop the parent instead. The signals are blocked during the fork, so that none is lost.
+
+Without the hooks, a child also inherits the GIL as it is, and hangs if another thread had it or
+waited for it. So while uWSGI loads the application, a Demand ends its threads after each call.
 """
 
 import os
@@ -71,6 +74,12 @@ def leave_child(error: BaseException | None) -> NoReturn:
         sys.stdout.flush()
         sys.stderr.flush()
     os._exit(code if isinstance(code, int) else int(code is not None))
+
+
+def is_loading_in_uwsgi() -> bool:
+    """Returns whether uWSGI is loading the application, and will fork its workers afterwards."""
+    uwsgi = sys.modules.get("uwsgi")
+    return uwsgi is not None and uwsgi.worker_id() == uwsgi.mule_id() == 0
 
 
 def is_importing_main_again() -> bool:

@@ -114,7 +114,8 @@ class Producer(Stream):
         if handler is not None:
             self._handling.start()
         self._thread.start()
-        daemon(title, self._watch_adds).start()
+        self._watchdog = daemon(title, self._watch_adds)
+        self._watchdog.start()
 
     def add(self, entries: list[Entry]) -> None:
         """Sends adds, and watches the entries that have a ticket already."""
@@ -199,6 +200,18 @@ class Producer(Stream):
         self._thread.join(1 if must_flush else 0)
         self._abort()
         self._thread.join(1)
+
+    def retire(self) -> bool:
+        """Ends the threads, unless they have work. The tickets then behave as in a forked child."""
+        with self.lock:
+            if self._handler is not None or self._unanswered or self._awaited or self._cancelled:
+                return False
+            self._is_closed = True
+        self._abort()
+        self._thread.join()
+        self._watchdog.join()
+        self._process = (0, 0)
+        return True
 
     def _cancel(self, entry: Entry) -> None:
         if entry.has_ended():
