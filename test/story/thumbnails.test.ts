@@ -217,7 +217,7 @@ describe("the command line", () => {
     expect(explained).toMatchObject({ code: 0, stderr: "" });
     expect(explained.stdout).toMatch(/\n {2}ended as dead: NOT_AN_IMAGE after 1 attempt: .+\n/);
     expect(explained.stdout).toMatch(
-      /\nattempts\n.+ worker-\d {2}failed after .+NOT_AN_IMAGE.+\n$/,
+      /\nattempts\n.+ worker-\d {2}failed after .+NOT_AN_IMAGE.+\n( {4}.+\n)+request /,
     );
   });
 });

@@ -47,7 +47,7 @@ describe("a ticket that the program has dropped", () => {
     const add = (request = {}) => ({ request, id: demand.addWorkItem(request).id });
     const dropped = Object.values(add()).map((it) => new WeakRef(it));
     const awaited = { ...demand.addWorkItem({}) }.outcome.then(({ kind }) => kind);
-    const { cancel }: { cancel: () => void } = demand.addWorkItem({});
+    const cancel = Reflect.get(demand.addWorkItem({}), "cancel");
     await collect();
     expect(dropped.map((it) => it.deref())).toEqual([undefined, undefined]);
     await reconnect();
