@@ -56,7 +56,7 @@ export async function redriveCode(
   };
 }
 
-/** It has no limit, because running a retry early is harmless, and their number always changes. */
+/** It has no limit, because the number of retries always changes. Each runs only once. */
 export async function runRetries(
   source: ConsoleSource,
   { demand, code }: Changes["run-retries"],

@@ -91,7 +91,8 @@ async function redriveAt(
   for (;;) {
     const batch = Math.min(maxRedrive, limit - redriven, left);
     const body = JSON.stringify({ state, code, olderThan, limit: batch });
-    const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
+    const needsToken = state === "delayed";
+    const response = await endpoint.request({ method: "POST", path, body, timeoutMs, needsToken });
     const result = response.ok ? redriveResponse.safeParse(response.body).data : undefined;
     if (result === undefined) return { redriven, left: 0, skipped: 0, failure: response };
     redriven += result.redriven;
@@ -113,7 +114,13 @@ export async function liftHolds(
   const body = JSON.stringify({ fairnessKey });
   const [counts, problems]: [number[], string[]] = [[], []];
   for (const endpoint of endpoints) {
-    const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
+    const response = await endpoint.request({
+      method: "POST",
+      path,
+      body,
+      timeoutMs,
+      needsToken: true,
+    });
     const result = response.ok ? liftResponse.safeParse(response.body).data : undefined;
     if (result !== undefined) counts.push(result.lifted);
     else problems.push(...problemsAt(endpoint, response));

@@ -21,7 +21,7 @@ export interface OpsRequest {
   /** JSON. */
   readonly body?: string;
   /** The endpoint then gets a token and sends it. In a cluster that needs `pods/exec`. */
-  readonly needsToken?: true;
+  readonly needsToken?: boolean;
   /** Covers the whole response. */
   readonly timeoutMs: number;
 }

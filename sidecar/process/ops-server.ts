@@ -21,7 +21,7 @@ import { explainSessionRoute } from "../sessions/api/http/explain-session-route.
 import { listSessionsRoute } from "../sessions/api/http/list-route.ts";
 import { listIndexesRoute, searchRoute } from "../sessions/api/http/search-route.ts";
 import { tierRoutes } from "../sessions/api/http/tier-routes.ts";
-import { type OpsTokens, requireOpsToken } from "./ops-tokens.ts";
+import { checkOpsToken, type OpsTokens, requireOpsToken } from "./ops-tokens.ts";
 import { ringRoutes } from "./ring-routes.ts";
 import { listenOnSocket } from "../http/server/unix-socket.ts";
 import { refuseWebPages } from "../http/server/web-pages.ts";
@@ -74,25 +74,35 @@ export class OpsServer {
       listCapabilitiesRoute(items, components);
       listSessionsRoute(items, components, false);
       acceptJson(items, components);
-      // `spillway redrive` calls each pod itself, and adds up what they report.
-      redriveItemsRoute(items, components, "pod");
-      liftHoldsRoute(items, components, "pod");
       tierRoutes(items, components);
       listIndexesRoute(items, components);
       explainSessionRoute(items, components);
       ringRoutes(items, components.node);
+    });
+    void this.app.register(async (redrives) => {
+      refuseUnconfigured(redrives, components.node);
+      acceptJson(redrives, components);
+      // Running retries again and again would use up their attempts.
+      redrives.addHook<{ Body: { readonly state?: string } }>("preHandler", async (call, reply) =>
+        call.body.state === "delayed"
+          ? checkOpsToken(components.opsTokens, call, reply)
+          : undefined,
+      );
+      // `spillway redrive` calls each pod itself, and adds up what they report.
+      redriveItemsRoute(redrives, components, "pod");
     });
     void this.app.register(async (guarded) => {
       requireOpsToken(guarded, components.opsTokens);
       refuseUnconfigured(guarded, components.node);
       acceptJson(guarded, components);
       ownItemRoutes(guarded, components);
+      liftHoldsRoute(guarded, components, "pod");
       searchRoute(guarded, components, false);
     });
     void this.app.register(async (payloads) => {
       refuseUnconfigured(payloads, components.node);
       acceptPayloads(payloads, components);
-      refuseIdempotencyKeys(payloads);
+      refuseSharingKeys(payloads);
       // Attempts have the workers' error texts, which need a token.
       addRoute(payloads, components, (item) => ({ ...item, lastAttempts: undefined }));
     });
@@ -131,15 +141,14 @@ export class OpsServer {
   }
 }
 
-/** A client that guessed another client's key and request would receive that client's outcome. */
-function refuseIdempotencyKeys(app: FastifyInstance): void {
+/** A client that guessed such a key would get another client's ticket, or replace its request. */
+function refuseSharingKeys(app: FastifyInstance): void {
   app.addHook("onRequest", async ({ headers }, reply) => {
-    if (headers["idempotency-key"] === undefined) return undefined;
-    const detail = "This listener does not support idempotency keys. Leave the header out.";
-    return sendProblem(reply, {
-      code: "INVALID_ARGUMENT",
-      detail,
-      fieldPath: "headers.Idempotency-Key",
-    });
+    const name = ["Idempotency-Key", "Spillway-Unique-Key"].find(
+      (it) => it.toLowerCase() in headers,
+    );
+    if (name === undefined) return undefined;
+    const detail = `This listener does not support the header ${name}. Leave it out.`;
+    return sendProblem(reply, { code: "INVALID_ARGUMENT", detail, fieldPath: `headers.${name}` });
   });
 }

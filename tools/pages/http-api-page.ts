@@ -140,18 +140,18 @@ export const opsRoutes = [
   {
     method: "POST",
     path: "/v1/demands/{demand}/items",
-    what: "adds an item, without `Idempotency-Key`. With `Prefer: wait` it waits for the outcome",
+    what: "adds an item, without `Idempotency-Key` or `Spillway-Unique-Key`. With `Prefer: wait` it waits for the outcome",
   },
   { method: "GET", path: "/v1/items/{ticket}/explain", what: "says why an item is not moving" },
   {
     method: "POST",
     path: "/v1/demands/{demand}/redrive",
-    what: "tries dead items again, or runs retries now, in this pod only",
+    what: "tries dead items again, in this pod only. With a token it also runs retries now",
   },
   {
     method: "POST",
     path: "/v1/demands/{demand}/lift-holds",
-    what: "ends holds of fairness keys, in this pod only",
+    what: "with a token: ends holds of fairness keys, in this pod only",
   },
   { method: "GET", path: "/v1/demands", what: "lists Demands" },
   {
@@ -234,7 +234,7 @@ export const opsRoutes = [
 
 /** What the statuses of a pushed item mean: `settlementOfResponse` and `PushDelivery`. */
 const pushAnswers = [
-  ["2xx", "The item is done. The body must be the response message, otherwise the attempt fails"],
+  ["2xx", "The item is done. The body must be the response message, otherwise the item is dead"],
   [
     "404 or 405, if this path has never answered 2xx",
     "The path seems to be wrong. The item is kept, and no attempt is counted. `spillway status` " +

@@ -78,7 +78,7 @@ export function toApplicationError(thrown: unknown): ApplicationErrorInfo {
   const known = isRejection || thrown instanceof RetryableError;
   const details = known ? encodeDetails(thrown.details) : { text: "", note: "" };
   const chain = errorChain(thrown);
-  const end = (isRejection ? "" : formatCauses(chain)) + details.note;
+  const end = details.note + (isRejection ? "" : formatCauses(chain));
   return {
     code: truncate(known ? thrown.code : codeOfChain(chain), errorLimits.code),
     message: truncate(chain[0].message, errorLimits.message - end.length) + end,

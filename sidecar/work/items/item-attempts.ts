@@ -85,7 +85,11 @@ export function lastAttempts(item: KnownItem, nowMs: number): readonly Attempt[]
  */
 export function failureOf({ outcome, attempts }: KnownItem): AttemptError | undefined {
   if (outcome?.kind === "result") return undefined;
-  const failure = outcome?.kind === "system" ? outcome.system : (outcome?.error ?? attempts.at(-1));
+  const last = attempts.at(-1);
+  const error = outcome?.kind === "system" ? outcome.system : outcome?.error;
+  // Only the attempt has the causes, but its message may have been shortened.
+  const hasCauses = outcome?.kind === "error" && last?.message.startsWith(outcome.error.message);
+  const failure = hasCauses === true ? last : (error ?? last);
   if (failure === undefined || failure.code) return failure;
   // A filter cannot name an empty code, nor the missing one of a lapsed lease.
   return { ...failure, code: failure.code === "" ? "UNKNOWN" : "LEASE_LOST" };

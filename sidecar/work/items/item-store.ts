@@ -479,11 +479,14 @@ export class ItemStore {
     return this.#excerpts.copy(request, 0, Math.min(request.length, maxExcerptBytes));
   }
 
-  /** A record with a large result is not sent again, because its excerpt adds little to it. */
+  /**
+   * A record with a large result is not sent again, because its excerpt adds little to it. Nor is
+   * any while memory is short, because sending takes memory.
+   */
   #trimExcerpts(maxBytes: number): void {
     for (const { sequence, outcome } of this.#outcomes.trimExcerpts(maxBytes)) {
       const isLarge = outcome?.kind === "result" && outcome.result.length > 4 * maxExcerptBytes;
-      if (!isLarge) this.#changed?.add(sequence);
+      if (!isLarge && !this.isShortOfMemory) this.#changed?.add(sequence);
     }
   }
 

@@ -73,6 +73,8 @@ export class ReadyQueue {
       const lane = laneOf(item);
       lane.items.remove(item);
       this.#count(lane, -1);
+      // A key that is only blocked keeps what it has waited for.
+      if (hasEnded && !isWaiting(lane.level)) lane.level.passedOver = 0;
     }
     if (!hasEnded) return;
     this.uniqueKeys.leave(item);

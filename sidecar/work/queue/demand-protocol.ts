@@ -248,7 +248,9 @@ function completeSettlement(state: DemandState, from: Arrival, complete: Complet
         lease.end = "fail";
         return SettledStatus.STALE_LEASE;
       }
-      const error = { code: "INVALID_RESULT", message: problem, retryable: true, details: "" };
+      // A retry repeats finished work. It can only help while a new contract is being rolled out.
+      const retryable = complete.result.length <= state.options.queue.maxPayloadBytes;
+      const error = { code: "INVALID_RESULT", message: problem, retryable, details: "" };
       const attempt = { error, reason: problem, delayMs: undefined };
       state.settler.fail(item, "fail", attempt, { options: state.options, nowMs: from.nowMs });
       return SettledStatus.INVALID_RESULT;
@@ -268,7 +270,9 @@ function failSettlement(state: DemandState, from: Arrival, fail: Fail): Settleme
       const holdMs = Math.min(fail.holdKeyMs ?? 0, maxDurationMs);
       if (holdMs > 0) state.store.limiter.hold(laneOf(item).key, nowMs + holdMs);
       if (holdMs > 0 && error.retryable) {
-        state.settler.hold(item, lease, nowMs + (delayMs ?? 0), nowMs);
+        // A delay that the hold covers is left out, so that lifting the hold starts the item.
+        const ownDelayMs = delayMs !== undefined && delayMs > holdMs ? delayMs : 0;
+        state.settler.hold(item, lease, nowMs + ownDelayMs, nowMs);
         return SettledStatus.ACCEPTED;
       }
       const attempt = { error, reason: error.message, delayMs };

@@ -12,6 +12,9 @@ import {
 } from "../core/item.ts";
 import type { EndState, ItemStore } from "../items/item-store.ts";
 
+/** It stands before each cause in an error's message. Source: app/v1/work.proto. */
+const causeSeparator = "; caused by ";
+
 export interface SettlerListener {
   /** An outcome was recorded. */
   ended(item: Item): void;
@@ -81,6 +84,7 @@ export class Settler {
     lease.end = "fail";
     item.holds += 1;
     item.order = 0;
+    item.isRetryDelay = true;
     const { key } = laneOf(item);
     key.owesTurn = key.lanes.length > 1;
     this.#store.requeue(item, readyAtMs, nowMs);
@@ -154,13 +158,17 @@ export class Settler {
     this.#endWithSystemError(item, state, system, nowMs);
   }
 
-  /** The stack trace stays with the attempt, because an outcome goes to the producer. */
+  /**
+   * The causes and the stack trace stay with the attempt. An outcome goes to the producer, and to
+   * anybody who has the ticket, while a cause may quote a secret such as a signed address.
+   */
   #endWithError(
     item: Item,
     { stack: _stack, ...error }: ApplicationErrorInfo,
     nowMs: number,
   ): void {
-    this.#end(item, "dead", { run: item.run, kind: "error", error }, nowMs);
+    const [message = ""] = error.message.split(causeSeparator, 1);
+    this.#end(item, "dead", { run: item.run, kind: "error", error: { ...error, message } }, nowMs);
   }
 
   #endWithSystemError(

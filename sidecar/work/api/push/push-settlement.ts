@@ -98,7 +98,7 @@ function settlementOfResult({ contentType, body }: HttpResponse, codec: PayloadC
   if (result.ok) return { kind: "complete", result: result.value };
   // `explain` shows this message, also to people who may not see results.
   const message = redactedDetail(result.refusal);
-  return { kind: "fail", error: errorOf(result.refusal.code, message, true) };
+  return { kind: "reject", error: errorOf(result.refusal.code, message, false) };
 }
 
 function errorOf(code: string, message: string, retryable: boolean): ApplicationErrorInfo {

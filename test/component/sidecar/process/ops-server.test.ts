@@ -78,13 +78,14 @@ describe("the ops listener", () => {
     expect((await call(`${path}&values=true`)).json()).toMatchObject({ code: "INVALID_ARGUMENT" });
   });
 
-  test("refuses an idempotency key, which could reveal another client's outcome", async () => {
-    const { node, call } = opsServer();
-    await node.add("pictures", new Uint8Array(), { idempotencyKey: "order-17" });
-    const headers = { "idempotency-key": "order-17" };
-    const answer = await call("/v1/demands/pictures/items", headers, "POST", {});
-    expect(answer.json()).toMatchObject({ status: 400, fieldPath: "headers.Idempotency-Key" });
-  });
+  test.each(["Idempotency-Key", "Spillway-Unique-Key"])(
+    "refuses the header %s, which could reach another client's item",
+    async (name) => {
+      const { call } = opsServer();
+      const answer = await call("/v1/demands/pictures/items", { [name]: "order-17" }, "POST", {});
+      expect(answer.json()).toMatchObject({ status: 400, fieldPath: `headers.${name}` });
+    },
+  );
 
   test("restricts its unix socket to the owner of the process", async () => {
     const { server } = opsServer();

@@ -54,6 +54,7 @@ test("exactly the routes of items and of search refuse a call without a token", 
     "GET /v1/queues/items",
     "GET /v1/queues/items/x",
     "GET /v1/queues/items/x/payloads",
+    "POST /v1/demands/x/lift-holds",
     "POST /v1/queues/changes",
     "POST /v1/tiers/x/search",
   ]);

@@ -92,7 +92,8 @@ export type ApplicationError = Message<"spillway.app.v1.ApplicationError"> & {
   code: string;
 
   /**
-   * A human-readable message of at most 4,096 characters.
+   * A human-readable message of at most 4,096 characters. Append each cause after `; caused by `.
+   * An outcome leaves the causes out.
    *
    * @generated from field: string message = 2;
    */

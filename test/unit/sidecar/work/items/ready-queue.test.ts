@@ -57,6 +57,19 @@ describe("priority", () => {
     expect(Number(worker.lease().sequence)).toBe(low);
   });
 
+  test("an item does not inherit the turn of one that was cancelled", () => {
+    const rig = new DemandRig();
+    const worker = rig.provider("worker");
+    const low = rig.add({ priority: 0 });
+    for (let count = 0; count < 9; count += 1) rig.add({ priority: 9 });
+    worker.credit(9);
+    rig.handle({ type: "cancel", call: 0, sequence: low });
+    rig.add({ priority: 0 });
+    const urgent = rig.add({ priority: 9 });
+    worker.credit(1);
+    expect(rig.item(urgent).state).toBe("leased");
+  });
+
   test("a requeued item keeps its priority and its original order", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);

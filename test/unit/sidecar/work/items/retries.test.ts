@@ -109,6 +109,18 @@ test("a redrive by ticket ends any delay, and the item keeps its run and its att
   expect(rig.queue.record(failed, rig.nowMs)).toMatchObject({ state: "ready", run: 1, failed: 1 });
 });
 
+test.each([
+  [hourMs, 0],
+  [2 * hourMs, 1],
+])("a held item with a delay of %i ms can be made to run now", (delayMs, retries) => {
+  const { rig, worker, take, run } = queue();
+  const lease = take();
+  worker.fail(lease, { holdKeyMs: hourMs, delayMs });
+  rig.handle({ type: "liftHolds", call: 0, fairnessKey: undefined });
+  expect(run()).toMatchObject({ sequences: { length: retries } });
+  expect(take().sequence).toBe(lease.sequence);
+});
+
 test("the hold of one key can be lifted, or all holds", () => {
   const { rig, worker, take } = queue();
   for (const options of [{ fairnessKey: "a" }, { fairnessKey: "b" }, { fairnessKey: "c" }, {}]) {

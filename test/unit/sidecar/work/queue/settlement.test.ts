@@ -254,11 +254,14 @@ describe("results", () => {
     expect(rig.item(sequence).failed).toBe(1);
   });
 
-  test("a result above the size limit is a failed attempt", () => {
+  test("a result above the size limit makes its item dead at once", () => {
     const rig = new DemandRig({ queue: { maxPayloadBytes: 10 } });
     const worker = rig.provider("worker-0", 1);
     rig.add();
-    expect(worker.complete(undefined, new Uint8Array(11)).status).toBe(INVALID_RESULT);
+    expect(worker.complete(undefined, new Uint8Array(11))).toEqual({
+      status: INVALID_RESULT,
+      state: "dead",
+    });
   });
 });
 

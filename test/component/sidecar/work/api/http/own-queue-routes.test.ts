@@ -112,7 +112,7 @@ describe("without a token", () => {
     expect((await valueOf(fetchActivity(ops, { demand: "other" }))).queues).toEqual([]);
   });
 
-  test("the listener counts retries by code, runs them, and lifts holds", async () => {
+  test("the listener counts retries by code, but runs none and lifts no hold", async () => {
     const { cluster, web, settle } = await rig();
     const ops = endpointOf(cluster, web, false);
     const failure = { kind: "fail", error: { ...error, retryable: true } } as const;
@@ -122,10 +122,22 @@ describe("without a token", () => {
     expect(activity.queues).toMatchObject([{ retries, steps: [{ delayed: 1 }] }]);
     expect(JSON.stringify([activity, await fetchDemands(ops)])).not.toContain(error.message);
     const all = { demand: "echo", code: "BAD", olderThan: undefined, limit: Infinity };
-    const { body } = await redriveItems([ops], { ...all, state: "delayed" });
+    await expect(redriveItems([ops], { ...all, state: "delayed" })).rejects.toThrow("token");
+    const trusted = endpointOf(cluster, web);
+    const { body } = await redriveItems([trusted], { ...all, state: "delayed" });
     expect(body).toEqual({ redriven: 1, left: 0, problems: [] });
     await settle({ ...failure, holdKeyMs: 600_000 });
-    expect(await liftHolds([ops], { demand: "echo" })).toEqual({ lifted: 1, problems: [] });
+    await expect(liftHolds([ops], { demand: "echo" })).rejects.toThrow("token");
+    expect(await liftHolds([trusted], { demand: "echo" })).toEqual({ lifted: 1, problems: [] });
+  });
+
+  test("explain does not show the causes of an error, which the item's details have", async () => {
+    const { cluster, web, settle, ready, ops } = await rig();
+    await settle({ kind: "reject", error: { ...error, message: "busy; caused by key=SECRET" } });
+    const call = { method: "GET", path: `/v1/items/${ready}/explain`, timeoutMs: 1_000 } as const;
+    const explained = JSON.stringify(await endpointOf(cluster, web, false).request(call));
+    expect([explained.includes("busy"), explained.includes("SECRET")]).toEqual([true, false]);
+    expect(JSON.stringify(await valueOf(fetchItems(ops, { search: "SECRET" })))).toContain(ready);
   });
 
   test("the listener does not list, show or change items", async () => {

@@ -49,15 +49,12 @@ describe("a 2xx response", () => {
     ["application/json", "{", "INVALID_PAYLOAD"],
     ["application/x-protobuf", "\u0001\u0002", "INVALID_PAYLOAD"],
     ["text/html", "<p>", "UNSUPPORTED_MEDIA_TYPE"],
-  ])(
-    "is a failed attempt if its %s body is not a valid response message",
-    (contentType, body, code) => {
-      expect(verbOf({ status: 200, contentType, body })).toMatchObject({
-        kind: "fail",
-        error: { code, retryable: true },
-      });
-    },
-  );
+  ])("is a rejection if its %s body is not a valid response message", (contentType, body, code) => {
+    expect(verbOf({ status: 200, contentType, body })).toMatchObject({
+      kind: "reject",
+      error: { code, retryable: false },
+    });
+  });
 });
 
 describe("the error for a refused result", () => {
@@ -69,7 +66,7 @@ describe("the error for a refused result", () => {
     ["application/x-protobuf", "Ann 4111 1111 1111 1111"],
   ])("does not quote the result: %s %s", (contentType, body) => {
     const verb = verbOf({ status: 200, contentType, body });
-    const message = verb.kind === "fail" ? verb.error.message : "";
+    const message = verb.kind === "reject" ? verb.error.message : "";
     expect(message).toMatch(/^No valid .*\.$/);
     expect(message).not.toMatch(/Ann|4111/);
   });
