@@ -11,7 +11,7 @@ from rig import REPOSITORY, Rig
 from spillway import Attempt, RejectError, Worker, WorkerError
 
 
-@pytest.mark.parametrize("kind", ["plain", "async function", "async both"])
+@pytest.mark.parametrize("kind", ["plain", "async function", "async both", "wrapped"])
 def test_a_middleware_runs_around_each_attempt_in_its_thread(rig: Rig, kind: str) -> None:
     steps: list[tuple[object, int]] = []
 
@@ -41,8 +41,9 @@ def test_a_middleware_runs_around_each_attempt_in_its_thread(rig: Rig, kind: str
         await asyncio.sleep(0)
         return work(key)
 
-    middleware = around_async if kind == "async both" else around
-    rig.work(work if kind == "plain" else work_async, middleware=middleware)
+    middleware = around_async if kind in ("async both", "wrapped") else around
+    functions: dict[str, Any] = {"plain": work, "wrapped": lambda key: work_async(key)}
+    rig.work(functions.get(kind, work_async), middleware=middleware)
     demand = rig.demand()
     assert demand.add("a").result() == 1
     assert [step for step, _ in steps] == [("a", rig.name, 1), "work", "after"]

@@ -115,6 +115,20 @@ def test_the_children_of_a_function_end_as_usual_and_the_worker_continues(
     assert program.wait() == 0
 
 
+def test_a_worker_runs_under_a_launcher_that_replaces_the_main_module(rig: Rig) -> None:
+    rig.program(
+        rig.worker_socket,
+        """
+        import multiprocessing, sys, types
+        sys.modules["__main__"] = types.ModuleType("__main__")
+        worker = spillway.Worker()
+        worker.capability(NAME, CONTRACT)(lambda request: request)
+        worker.run()
+        """,
+    )
+    assert rig.demand().add(7).result() == 7
+
+
 def test_a_child_that_outlives_its_worker_keeps_no_lease(rig: Rig) -> None:
     program = rig.program(
         rig.worker_socket,

@@ -153,7 +153,7 @@ def encode_error(error: BaseException) -> pb.ApplicationError:
             )
     return pb.ApplicationError(
         code=cut(code, 64),
-        message=cut(message, 4096 - len((causes + note).encode("utf-16-le")) // 2) + causes + note,
+        message=cut(message, 4096 - len((causes + note).encode("utf-16-le")) // 2) + note + causes,
         retryable=not isinstance(error, RejectError),
         details="" if note else details.decode(),
         stack=stack_of(error),

@@ -15,6 +15,7 @@ Without the hooks, a child also inherits the GIL as it is, and hangs if another 
 waited for it. So while uWSGI loads the application, a Demand ends its threads after each call.
 """
 
+import multiprocessing
 import os
 import signal
 import socket
@@ -79,13 +80,15 @@ def leave_child(error: BaseException | None) -> NoReturn:
 def is_loading_in_uwsgi() -> bool:
     """Returns whether uWSGI is loading the application, and will fork its workers afterwards."""
     uwsgi = sys.modules.get("uwsgi")
-    return uwsgi is not None and uwsgi.worker_id() == uwsgi.mule_id() == 0
+    if uwsgi is None or not hasattr(uwsgi, "mule_id"):
+        return False
+    return bool(uwsgi.worker_id() == uwsgi.mule_id() == 0)
 
 
 def is_importing_main_again() -> bool:
     """Returns whether a child of `spawn` or `forkserver` is running the program's top level."""
-    main = sys.modules.get("__main__")
-    return sys.modules.get("__mp_main__", main) is not main
+    # The standard library uses the same mark. Launchers such as coverage replace `__main__` too.
+    return getattr(multiprocessing.current_process(), "_inheriting", False)
 
 
 def _before() -> None:

@@ -293,7 +293,12 @@ class _WorkStream(Stream):
             return self._call(attempt, request)
         with ExitStack() as stack:
             around: Any = self._middleware(request, attempt)
-            stack.enter_context(around)
+            if hasattr(around, "__aenter__") and not hasattr(around, "__enter__"):
+                # A wrapper can hide that the function is async.
+                await_in_thread(around.__aenter__(), self._loop)
+                stack.push(lambda *raised: await_in_thread(around.__aexit__(*raised), self._loop))
+            else:
+                stack.enter_context(around)
             stack.push(self._leave_if_forked)
             return self._call(attempt, request)
         return None  # The middleware has suppressed an exception.
