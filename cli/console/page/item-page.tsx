@@ -78,7 +78,7 @@ function Details({ item, nowMs }: { readonly item: Item; readonly nowMs: number 
         {arePayloadsShown ? (
           <Payloads key={item.state} ticket={item.ticket} />
         ) : (
-          <p class="muted">They may contain personal data, so they are read only when you ask.</p>
+          <p class="muted">They may contain personal data, so this page waits until you ask.</p>
         )}
       </Section>
     </>
