@@ -175,7 +175,9 @@ describe.each(["primary", "backup"])("the %s", (role) => {
       await recover();
       await eventually(() => call(victim, `/v1/items/${tickets.at(-1)}`).then((it) => it.ticket));
       for (const ticket of tickets) expect(await work()).toBe(ticket);
-      expect(await call(victim, demandPath)).toMatchObject({ counts: { ready: 0, leased: 0 } });
+      // A forwarder has no counts until it has reached the primary again.
+      const counts = await eventually(async () => (await call(victim, demandPath)).counts);
+      expect(counts).toMatchObject({ ready: 0, leased: 0 });
     },
     120_000,
   );
