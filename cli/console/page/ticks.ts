@@ -6,7 +6,7 @@ export interface Tick {
   readonly label: string;
 }
 
-/** What a chart measures. */
+/** The formatting of a chart's values and axis. */
 export interface Quantity {
   readonly format: (value: number) => string;
   /** From 0 to the first tick at or above `highest`. */

@@ -73,7 +73,7 @@ export class ReadyQueue {
       const lane = laneOf(item);
       lane.items.remove(item);
       this.#count(lane, -1);
-      // A key that is only blocked keeps what it has waited for.
+      // A later item must not inherit the count. A level that is only blocked retains it.
       if (hasEnded && !isWaiting(lane.level)) lane.level.passedOver = 0;
     }
     if (!hasEnded) return;

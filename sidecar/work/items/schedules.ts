@@ -8,7 +8,7 @@
  * A time adds no item, and is counted as skipped, if the schedule's previous item is still open, or
  * if a later time is already due too. A schedule that is new, or whose expression or time zone has
  * changed, has no missed times. A queue that is ending leaves its times to the next one. A previous
- * item that only waits for a retry is no obstacle: it ends, and the new one takes its place.
+ * item that only waits for a retry is superseded: it ends, and the new one is added.
  *
  * **Wrong clocks.** A clock that is a little behind the last time is waited for. One that is far
  * behind was wrong then or is wrong now, and nobody can tell which. So the schedule rewinds to it,

@@ -1,4 +1,4 @@
-/** What a worker learns of an item over HTTP, besides its request. */
+/** The metadata of an HTTP delivery, as JSON fields and as headers. */
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import type { PulledItem } from "./work-service.ts";
 

@@ -440,9 +440,8 @@ class Worker:
         grace_seconds: How long running functions may take at a shutdown. Their items then go to
             other workers, which does not count as an attempt.
         middleware: Takes the request and the `Attempt`, and returns a context manager, which is
-            entered around each attempt in the function's own thread or task. It may be
-            asynchronous if all functions are `async`. If it suppresses an exception, the result
-            is None.
+            entered around each attempt in the function's own thread or task. An asynchronous one
+            runs in the event loop. If it suppresses an exception, the result is None.
     """
 
     def __init__(
