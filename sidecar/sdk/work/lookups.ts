@@ -2,15 +2,14 @@
 import type { LookedUp, Lookup } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { MessageCodec } from "../../contract/message-codec.ts";
 import { apiLimits } from "../../http/limits.ts";
+import { type ItemState, itemStates } from "../../work/core/item.ts";
 import { SdkError } from "../sdk-error.ts";
 import { decodeOutcome, type Outcome, type SystemError } from "./outcome.ts";
-
-const states = ["ready", "delayed", "leased", "done", "dead", "cancelled", "expired"] as const;
 
 /** An item at the moment of its lookup. */
 export interface ItemStatus<Res> {
   /** It waits for a worker if it is `ready`, for its time if `delayed`, and runs if `leased`. */
-  readonly state: (typeof states)[number];
+  readonly state: ItemState;
   /** The attempts that have begun since it was added or last redriven. */
   readonly attempts: number;
   /** How many of them have failed. */
@@ -109,7 +108,7 @@ export function itemStatusOf<Res>(
 ): ItemStatus<Res> | undefined {
   if (response.case === "item") {
     const { attempts, failedAttempts, progress, outcome } = response.value;
-    const state = states.find((it) => it === response.value.state) ?? "ready";
+    const state = itemStates.find((it) => it === response.value.state) ?? "ready";
     const decoded = outcome && decodeOutcome(codec, outcome);
     return { state, attempts, failedAttempts, progress, outcome: decoded };
   }

@@ -2,12 +2,12 @@
  * Unique keys merge adds that have not run yet. They promise that one item of a key has a lease at
  * a time, that no request is granted after a newer one, and that the newest one is not lost.
  *
- * The open items of a key stand in a line, of which only the first can be granted. An add replaces
+ * The open items of a key form a FIFO list, of which only the first can be granted. An add replaces
  * the request of the last one, unless that is leased or was redriven, and otherwise stands behind
- * it. So a line has at most two items.
+ * it. So a list has at most two items.
  * - **Retries.** A replaced item starts afresh: its attempts and errors were those of another
  *   request. A lapsed lease is withdrawn, or its late result would complete the new request.
- * - **Two in a line.** Once the first has failed and the second is ready, the first ends as
+ * - **Two in a list.** Once the first has failed and the second is ready, the first ends as
  *   SUPERSEDED. It is retried until then, so a job that has added its next run loses no retry.
  * - **Redrive.** A grant marks the key's dead item as superseded. The mark is in the dead item's
  *   record, so it outlives the newer item. If that is cancelled before a grant, there is no mark.
@@ -21,12 +21,12 @@ import { type Debounce, hasFailedAndWaits, type Item } from "../core/item.ts";
 /** However often an item is replaced, it is ready after this many delays. */
 const maxDelays = 10;
 
-/** The memory of an item's place in a line, besides its key. */
+/** The memory of an item's place in a list, besides its key. */
 const entryOverheadBytes = 128;
 
 export class UniqueKeys {
-  /** No line is empty. */
-  readonly #lines = new ChurnMap<string, readonly Item[]>();
+  /** No list is empty. */
+  readonly #lists = new ChurnMap<string, readonly Item[]>();
   /** The dead item of each key that is not superseded. */
   readonly #dead = new ChurnMap<string, Item>();
   /** The keys whose first item may have been overtaken since the last `takeOvertaken`. */
@@ -39,24 +39,24 @@ export class UniqueKeys {
 
   /** The open item of the key that runs first. */
   first(key: string | undefined): Item | undefined {
-    return key === undefined ? undefined : this.#lines.get(key)?.[0];
+    return key === undefined ? undefined : this.#lists.get(key)?.[0];
   }
 
   /** The item whose request an add with this key replaces. */
   replaceable(key: string | undefined): Item | undefined {
-    const last = key === undefined ? undefined : this.#lines.get(key)?.at(-1);
+    const last = key === undefined ? undefined : this.#lists.get(key)?.at(-1);
     return last?.run === 1 && last.state !== "leased" ? last : undefined;
   }
 
   /** Notes that the item has begun to wait, or has become ready. */
   review({ uniqueKey: key }: Item): void {
-    if (key !== undefined && (this.#lines.get(key)?.length ?? 0) > 1) this.#changed.push(key);
+    if (key !== undefined && (this.#lists.get(key)?.length ?? 0) > 1) this.#changed.push(key);
   }
 
   /** @returns an item that has failed and holds up a ready one. The caller must end it. */
   takeOvertaken(): Item | undefined {
     for (let key = this.#changed.pop(); key !== undefined; key = this.#changed.pop()) {
-      const [first, second] = this.#lines.get(key) ?? [];
+      const [first, second] = this.#lists.get(key) ?? [];
       if (first !== undefined && second?.state === "ready" && hasFailedAndWaits(first))
         return first;
     }
@@ -88,7 +88,7 @@ export class UniqueKeys {
   join(item: Item): void {
     const key = item.uniqueKey;
     if (key === undefined) return;
-    this.#lines.set(key, (this.#lines.get(key) ?? []).concat(item));
+    this.#lists.set(key, (this.#lists.get(key) ?? []).concat(item));
     this.#sizeBytes += entryOverheadBytes + 2 * key.length;
   }
 
@@ -96,9 +96,9 @@ export class UniqueKeys {
     const key = item.uniqueKey;
     if (key === undefined) return;
     this.#sizeBytes -= entryOverheadBytes + 2 * key.length;
-    const rest = this.#lines.get(key)?.filter((it) => it !== item) ?? [];
-    if (rest.length === 0) this.#lines.delete(key);
-    else this.#lines.set(key, rest);
+    const rest = this.#lists.get(key)?.filter((it) => it !== item) ?? [];
+    if (rest.length === 0) this.#lists.delete(key);
+    else this.#lists.set(key, rest);
   }
 }
 
