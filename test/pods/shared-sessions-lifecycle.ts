@@ -2,7 +2,8 @@
  * The life of a tier with `relief`: its first start, an outage, a rollout, growing and shrinking.
  * The tests are one story, in this order. Importing this file adds them to a test file.
  */
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { startConsole } from "../support/console-client.ts";
 import { eventually } from "../support/eventually.ts";
 import { skipAfterFailure } from "../support/skip-after-failure.ts";
 import { runInside, sidecarMetrics } from "./inside-pod.ts";
@@ -83,6 +84,16 @@ test("a sign-in at one pod is valid at all others", async () => {
       /^sessions\s+True\s+Serving\s+4\s+1\s/m,
     );
     return true;
+  });
+});
+
+test("the console shows the number of sessions, and the health of each relief pod", async () => {
+  const { client, stop } = await startConsole(["-n", namespace]);
+  onTestFinished(async () => void (await stop()));
+  const rows = reliefs.map((pod) => ({ pod, state: "ready", replicas: 1 }));
+  await eventually(async () => {
+    const { tiers } = await client.read("tiers", {});
+    expect(tiers).toMatchObject([{ sessions: 1, desiredReliefs: 3, reliefs: rows }]);
   });
 });
 
