@@ -123,6 +123,16 @@ describe("a retry", () => {
     await rig.time.elapse(200);
   }
 
+  /** The client may begin its pause at any moment after the server has seen the request. */
+  async function elapseUntil(call: Promise<unknown>): Promise<void> {
+    let isOver = false;
+    void call.then(() => (isOver = true));
+    await eventually(async () => {
+      await rig.time.elapse(5);
+      return isOver;
+    });
+  }
+
   it("waits for the server's Retry-After, also for a create", async () => {
     server.fail({ response: 429, retryAfter: 1, reason: "TooManyRequests" });
     const created = client.create(widgets, widget("a"));
@@ -135,7 +145,7 @@ describe("a retry", () => {
     server.put(widgetsPath, widget("b"));
     server.fail({ response: "reset" });
     const read = client.get(widgets, { ...place, name: "b" });
-    await afterPause(50);
+    await elapseUntil(read);
     expect((await read).metadata.name).toBe("b");
     server.fail({ response: "reset" });
     const created = client.create(widgets, widget("c"));
@@ -146,12 +156,7 @@ describe("a retry", () => {
     server.fail({ response: 401, times: 1 });
     server.put(widgetsPath, widget("a"));
     const read = client.get(widgets, place);
-    let over = false;
-    void read.then(() => (over = true));
-    await eventually(async () => {
-      await rig.time.elapse(1);
-      return over;
-    });
+    await elapseUntil(read);
     expect(server.requests.length).toBe(2);
   });
 
