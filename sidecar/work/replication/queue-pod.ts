@@ -38,7 +38,9 @@
  *
  * **Forwarding.** Every pod makes the tickets of its own adds, and sends them to the primary with
  * the (id, number) of items/receipts.ts (forwarder.ts). It repeats all open adds, in order, to
- * each new primary and on each new connection, with the tickets whose outcomes it awaits.
+ * each new primary and on each new connection, with the tickets whose outcomes it awaits. A
+ * pod that is the primary again ignores what was sent to it in its earlier time, because those adds
+ * may have finished elsewhere, and their receipts may be gone.
  *
  * **Disks.** Dedicated pods may also store the queue on disks (replica-log.ts).
  *
@@ -538,6 +540,7 @@ export class QueuePod {
     else if (kind.case === "results") this.#forwarder.receive(kind.value, nowMs);
     else if (kind.case === "probe") this.#send(from.nodeId, alive, nowMs);
     else if (kind.case !== "forward") return;
+    else if (!hasSamePrimary(message.term, this.#term)) this.#send(from.nodeId, alive, nowMs);
     else if (phase.name === "primary") phase.primary.adds.take(from, kind.value, nowMs);
     else if (phase.name === "switchingOver")
       phase.deferred.push({ type: "podMessage", from, message });
@@ -582,8 +585,7 @@ export class QueuePod {
     this.#effects.push({ type: "reportChanged" });
     const { self } = this.#components;
     const phase = this.#phase;
-    const isSamePrimary =
-      term.primarySince === before?.primarySince && term.queueId === before.queueId;
+    const isSamePrimary = hasSamePrimary(term, before);
     if (!isSamePrimary) {
       this.#forwarder.repeatAll(nowMs);
       this.#unansweredSinceMs = Infinity;
@@ -722,6 +724,12 @@ export class QueuePod {
     if (to === self.nodeId) this.#receive(self, message, nowMs);
     else this.#effects.push({ type: "sendToPod", to, message });
   }
+}
+
+type Primacy = Pick<Term, "queueId" | "primarySince">;
+
+function hasSamePrimary(one: Primacy | undefined, other: Primacy | undefined): boolean {
+  return one?.primarySince === other?.primarySince && one?.queueId === other?.queueId;
 }
 
 /** The term of a group of one. The queue retains its id unless its disk is new or damaged. */

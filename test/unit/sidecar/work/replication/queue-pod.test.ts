@@ -67,6 +67,19 @@ describe("the next primary", () => {
     },
   );
 
+  test("does not add a finished item again, when an add for an earlier primary arrives late", () => {
+    const rig = new PodsRig({ retention: { maxAgeMs: 100 } });
+    rig.add("b");
+    const [late] = rig.all("sendToPod").filter(({ message }) => message.kind.case === "forward");
+    const { say, leases } = work(rig, 1);
+    say({ case: "complete", value: { lease: leases[0] } });
+    rig.wait(700_000);
+    rig.set("ended", "a");
+    const from = { nodeId: "b", incarnation: 1 };
+    rig.give("c", { type: "podMessage", from, message: late?.message ?? expect.unreachable() });
+    expect(rig.queue.sequences()).toEqual([]);
+  });
+
   test("never reuses a sequence or an outcome number", () => {
     const rig = new PodsRig({ retention: { maxAgeMs: 100 } });
     rig.add("b");
