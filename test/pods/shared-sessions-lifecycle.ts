@@ -8,7 +8,7 @@ import { eventually } from "../support/eventually.ts";
 import { skipAfterFailure } from "../support/skip-after-failure.ts";
 import { runInside, sidecarMetrics } from "./inside-pod.ts";
 import { installChart, optedInNamespace } from "./installed.ts";
-import { kubectl, kubectlAside, systemNamespace } from "./pod-cluster.ts";
+import { kubectl, kubectlAside, openedRig, systemNamespace } from "./pod-cluster.ts";
 import { cutOff, killPod } from "./pod-faults.ts";
 import { apply, applyPrograms } from "./program-pods.ts";
 import { frontPod, SharedTier, sumUp } from "./shared-tier.ts";
@@ -88,7 +88,8 @@ test("a sign-in at one pod is valid at all others", async () => {
 });
 
 test("the console shows the number of sessions, and the health of each relief pod", async () => {
-  const { client, stop } = await startConsole(["-n", namespace]);
+  const target = ["-n", namespace, "--kubeconfig", openedRig().kubeconfig];
+  const { client, stop } = await startConsole(target);
   onTestFinished(async () => void (await stop()));
   const rows = reliefs.map((pod) => ({ pod, state: "ready", replicas: 1 }));
   await eventually(async () => {

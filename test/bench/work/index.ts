@@ -16,7 +16,8 @@
  * reaches, beside JetStream with files? In the real size also: what do 100,000 waiting items cost?
  * The part `replicated` compares the default, `Replicated`, on three pods with JetStream on three
  * servers and with BullMQ on one Redis, which has no replica. Then it runs replicated.ts. The part
- * `general` is everything else. Its rows measure `Memory`, unless they name `Disk`.
+ * `python` compares the Python client with Celery, and `general` is everything else. Their rows
+ * measure `Memory`, unless they name `Disk`.
  * Not asked: several workers, real networks.
  */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
@@ -70,9 +71,19 @@ interface Running {
 /** Runs the benchmark. */
 export const runBench = partsOf({
   general: runGeneral,
+  python: runPython,
   replicated: runReplicated,
   many: measureManyDemands,
 });
+
+async function runPython(size: BenchSize, progress: (line: string) => void): Promise<BenchOutcome> {
+  const names = namesOf(foreignSystems, progress);
+  const rows = await measure({ size, placement: "free", names, flights }, progress);
+  return {
+    rows: rows.map((row) => ({ ...row, case: `Python, ${row.case}` })),
+    ratios: programRatios(rows),
+  };
+}
 
 async function runReplicated(
   size: BenchSize,
@@ -104,7 +115,7 @@ async function runGeneral(
   size: BenchSize,
   progress: (line: string) => void,
 ): Promise<BenchOutcome> {
-  const names = namesOf({ ...systems, ...foreignSystems }, progress);
+  const names = namesOf(systems, progress);
   const canPin = spawnSync("taskset", ["-c", "0", "true"]).status === 0;
   if (!canPin) progress("taskset is missing (util-linux): the runs on one core are left out");
   const placements: readonly Placement[] = canPin ? ["free", "one core"] : ["free"];
