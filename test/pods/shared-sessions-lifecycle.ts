@@ -95,6 +95,7 @@ test("the console shows the number of sessions, and the health of each relief po
   await eventually(async () => {
     const { tiers } = await client.read("tiers", {});
     expect(tiers).toMatchObject([{ sessions: 1, desiredReliefs: 3, reliefs: rows }]);
+    return true;
   });
 });
 
