@@ -29,6 +29,8 @@ export interface RigOptions {
   readonly maxStalenessMs?: number;
   /** Gives the tier `redis` with these tags, but no listener. @default no `redis` */
   readonly redisTags?: readonly string[];
+  /** @default that of `tierResource` */
+  readonly ttl?: SharedTierResource["settings"]["ttl"];
   /** @default the relief pods store the sessions */
   readonly openStore?: OpenStore;
 }
@@ -52,11 +54,13 @@ export class SharedSessionsRig {
   readonly #maxStalenessMs: number;
   readonly #redis: { readonly port: 0; readonly tags: readonly string[] } | undefined;
   readonly #openStore: OpenStore | undefined;
+  readonly #ttl: RigOptions["ttl"];
 
   private constructor(reliefs: number, folder: string, options: RigOptions) {
     const { aheadMs = {}, fronts = 2, relays = 0, maxStalenessMs = 0 } = options;
     this.#maxStalenessMs = maxStalenessMs;
     this.#openStore = options.openStore;
+    this.#ttl = options.ttl;
     this.#redis = options.redisTags && { port: 0, tags: options.redisTags };
     this.#folder = folder;
     this.#aheadMs = aheadMs;
@@ -163,7 +167,13 @@ export class SharedSessionsRig {
     const relief = gatewayUrl === undefined ? settings.relief : { gateway: { url: gatewayUrl } };
     return {
       name,
-      settings: { ...settings, relief, redis: this.#redis, maxStalenessMs: this.#maxStalenessMs },
+      settings: {
+        ...settings,
+        ttl: this.#ttl ?? settings.ttl,
+        relief,
+        redis: this.#redis,
+        maxStalenessMs: this.#maxStalenessMs,
+      },
       participants: { ...this.#participants, ...participants },
     };
   }

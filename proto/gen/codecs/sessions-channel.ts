@@ -188,17 +188,19 @@ export function readReserve(from: WireReader, end: number): pb.Reserve {
 
 export function writeTouch(to: WireWriter, it: Init<pb.Touch>): number {
   const end = to.size;
+  if (it.ifNoTtl !== undefined && it.ifNoTtl !== false) to.bool(24, it.ifNoTtl);
   if (it.ttlMs !== undefined) to.double(17, it.ttlMs);
   if (it.key !== undefined && it.key !== "") to.string(10, it.key);
   return to.size - end;
 }
 
 export function readTouch(from: WireReader, end: number): pb.Touch {
-  from.count(2);
-  const it: pb.Touch = { $typeName: "spillway.sessions.v1.Touch", key: "", ttlMs: undefined };
+  from.count(3);
+  const it: pb.Touch = { $typeName: "spillway.sessions.v1.Touch", key: "", ttlMs: undefined, ifNoTtl: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.key = from.string(); break;
     case 17: it.ttlMs = from.double(); break;
+    case 24: it.ifNoTtl = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

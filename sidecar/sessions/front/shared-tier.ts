@@ -6,7 +6,9 @@ import type { SessionTierSettings } from "../../../resources/settings/index.ts";
 import { stampMs } from "../../../runtime/pure/stamp.ts";
 import { refusal, type Result } from "../../refusals/refusal.ts";
 import { maxTags } from "../store/records/index.ts";
+import type { SessionResult } from "../protocol/messages.ts";
 import { type Change, isRead, type KeyValue } from "../protocol/operations.ts";
+import { isWorthTouching } from "../protocol/plan-call.ts";
 import type { RouterResult } from "../protocol/router.ts";
 import { TierSearch } from "../search/tier-search.ts";
 import { expectedStamp } from "../local/session-calls.ts";
@@ -51,6 +53,8 @@ export interface SharedTierOptions extends FrontOptions {
   readonly indexes?: SessionTierSettings["indexes"];
 }
 
+type KeyLifetime = Pick<SessionResult, "expiresInMs" | "hardExpiresInMs" | "ownTtlMs">;
+
 const handleRegExp = new RegExp(handlePattern);
 
 const missCodes: ReadonlySet<string> = new Set(["UNKNOWN_SESSION", "SESSION_REVOKED"]);
@@ -70,6 +74,8 @@ export class SharedTier implements TierSessions {
   readonly #host: TierHost;
   readonly #components: FrontComponents;
   readonly #front: FrontHost;
+  /** The ids whose background touch is in flight. */
+  readonly #touching = new Set<string>();
   #maxStalenessMs = 0;
   #entrySizeBytes = 0;
   #redis: SharedTierOptions["redis"];
@@ -130,13 +136,17 @@ export class SharedTier implements TierSessions {
    * @param mayBeStale whether `maxStalenessMs` applies, because a call has failed.
    */
   readCachedKey(id: string, mayBeStale: boolean): KeyValue | undefined {
-    return this.#host.table?.getCachedKey(id, mayBeStale ? this.#maxStalenessMs : 0);
+    const { table } = this.#host;
+    const found = table?.getCachedKey(id, mayBeStale ? this.#maxStalenessMs : 0);
+    if (table !== undefined && found !== undefined) this.#keepAlive(id, table.readKeyLifetime);
+    return found;
   }
 
   /** Has the primary of a session apply operations. It never rejects. */
   async change(id: string, change: Change): Promise<RouterResult> {
     const result = await this.#front.call({ type: "change", key: this.#keyOf(id), ...change }, id);
     if (result.type !== "session" && result.type !== "ended") return result;
+    if (result.type === "session") this.#keepAlive(id, result);
     const read = result.type === "session" ? "hit" : "miss";
     this.#host.table?.count(change.operations.every(isRead) ? read : "write");
     return result;
@@ -241,6 +251,19 @@ export class SharedTier implements TierSessions {
   /** Call it while the table and the channels are still open. */
   close(): void {
     this.#front.close();
+  }
+
+  /**
+   * Extends a Redis key without a TTL that was used. The response renews its cache entry, so the
+   * next touch is due after a tenth of the idle timeout. If it fails, the next use sends another.
+   */
+  #keepAlive(id: string, { expiresInMs, hardExpiresInMs, ownTtlMs }: KeyLifetime): void {
+    if (ownTtlMs !== undefined) return;
+    const gainMs = Math.min(this.#host.lifetime.ttlMs, hardExpiresInMs) - expiresInMs;
+    if (!isWorthTouching(expiresInMs, gainMs) || this.#touching.has(id)) return;
+    this.#touching.add(id);
+    const touched = this.#front.call({ type: "touch", key: this.#keyOf(id), ifNoTtl: true }, id);
+    void touched.then(() => this.#touching.delete(id));
   }
 
   async #find(id: string): Promise<Result<SessionView>> {

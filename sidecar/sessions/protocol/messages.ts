@@ -22,8 +22,11 @@ export type KeyCall = { readonly key: string } & (
    * result is `ended` if the key is reserved now, and otherwise a conflict.
    */
   | { readonly type: "reserve"; readonly tags: readonly string[] }
-  /** Without `ttlMs`, the session's own time to live is used. */
-  | { readonly type: "touch"; readonly ttlMs?: number | undefined }
+  /**
+   * Without `ttlMs`, the session's own time to live is used. With `ifNoTtl`, it only extends a
+   * session that has none, and shortens no life.
+   */
+  | { readonly type: "touch"; readonly ttlMs?: number | undefined; readonly ifNoTtl?: boolean }
   /** With `ifTagged`, a session that does not have this tag is left as it is. */
   | { readonly type: "end"; readonly revokes: boolean; readonly ifTagged?: string | undefined }
   /** The result is `session` if the key exists afterwards, and otherwise `ended`. */

@@ -156,13 +156,20 @@ export function afterTouch(ttlMs: number | undefined, context: RecordContext): N
   return { ok: true, record, isNew: false };
 }
 
-/** The record of a live session with exactly this TTL. Unlike a touch, it skips no small move. */
+/**
+ * The record of a live session with exactly this TTL. Unlike a touch, it skips no small move.
+ * @param ownTtlMs Undefined takes its TTL away.
+ */
 export function afterExpire(
   found: SessionRecord,
-  ownTtlMs: number,
+  ownTtlMs: number | undefined,
   context: RecordContext,
 ): SessionRecord {
-  const expiresAtMs = Math.min(context.nowMs + ownTtlMs, found.hardExpiresAtMs);
+  const { nowMs, lifetime } = context;
+  const expiresAtMs = Math.min(nowMs + (ownTtlMs ?? lifetime.ttlMs), found.hardExpiresAtMs);
+  // Cache entries that still have the TTL must be invalidated, because their hits send no touch.
+  if (ownTtlMs === undefined)
+    return { ...found, version: nextVersion(context), expiresAtMs, ownTtlMs };
   if (expiresAtMs === found.expiresAtMs && found.ownTtlMs !== undefined) return found;
   // Among records of one version the later expiry wins, so any other needs a new version.
   const version = expiresAtMs > found.expiresAtMs ? found.version : nextVersion(context);

@@ -1,6 +1,10 @@
 /**
  * The operations into which the Redis listener translates commands. The primary applies them to the
  * record of their key, so each is atomic across pods, and so is a list of them.
+ *
+ * **A key without a TTL** is a record without `ownTtlMs`. Operations treat it as endless, as Redis
+ * does. Its record still expires after the tier's idle timeout, which each write starts again. So
+ * does each read, by a touch that the front sends in the background (front/shared-tier.ts).
  */
 import { compareStamps, type Stamp } from "../../../runtime/pure/stamp.ts";
 import type { SessionRecord } from "../store/records/index.ts";
@@ -18,10 +22,11 @@ import {
  * | type           | does                                                  | outcome             |
  * |----------------|-------------------------------------------------------|---------------------|
  * | `read`         | nothing                                               | the value           |
- * | `ttl`          | nothing                                               | the remaining ms    |
+ * | `ttl`          | nothing                                               | ms left, -1 if none |
  * | `set`          | stores `value` as a string                            | 1                   |
  * | `setHash`      | stores `value` as a hash                              | 1                   |
  * | `expire`       | sets the TTL                                          | 1, or 0 if missing  |
+ * | `persist`      | takes the TTL away                                    | 1, or 0 if none     |
  * | `delete`       | deletes the key                                       | 1, or 0 if missing  |
  * | `increment`    | adds the decimal number in `value`                    | the new value       |
  * | `setFields`    | stores the fields of the hash in `value`              | how many are new    |
@@ -33,6 +38,7 @@ export const operationTypes = [
   "set",
   "setHash",
   "expire",
+  "persist",
   "delete",
   "increment",
   "setFields",
@@ -60,7 +66,7 @@ export type Condition = (typeof conditions)[number];
 export interface Operation {
   readonly type: (typeof operationTypes)[number];
   readonly value?: Uint8Array | undefined;
-  /** 0 deletes the key. Absent: it has no TTL, and so gets the tier's idle timeout. */
+  /** 0 deletes the key. Absent: it has no TTL. */
   readonly ttlMs?: number | undefined;
   /** For `set`: the key keeps the TTL that it has. */
   readonly keepsTtl?: boolean | undefined;
@@ -208,7 +214,11 @@ function perform(
     case "read":
       return { outcome: keyValueOf(before) };
     case "ttl":
-      return { outcome: before && before.expiresAtMs - context.nowMs };
+      if (before === undefined) return { outcome: undefined };
+      return { outcome: before.ownTtlMs === undefined ? -1 : before.expiresAtMs - context.nowMs };
+    case "persist":
+      if (before?.ownTtlMs === undefined) return { outcome: 0 };
+      return { outcome: 1, record: afterExpire(before, undefined, context) };
     case "set":
     case "setHash": {
       if (ttlMs === 0) return { outcome: 1, record: deleted() };

@@ -28,6 +28,11 @@ export interface Plan {
 /** A touch that would add less than this share of the time to live is not replicated. */
 const minTouchShare = 0.1;
 
+/** Whether a touch that adds `gainMs` to a session's remaining life is replicated. */
+export function isWorthTouching(remainingMs: number, gainMs: number): boolean {
+  return gainMs >= minTouchShare * (remainingMs + gainMs);
+}
+
 const conflict: CallResult = { type: "refused", reason: "conflict" };
 
 /** @param context `found` is the newest record of a majority, or one of the current term. */
@@ -87,8 +92,9 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
       const next = afterTouch(call.ttlMs, context);
       if (!next.ok || found === undefined) return { result: resultOf(found, nowMs) };
       const gainMs = next.record.expiresAtMs - found.expiresAtMs;
-      const isSmall = gainMs >= 0 && gainMs < minTouchShare * (next.record.expiresAtMs - nowMs);
-      if (isSmall) return { result: sessionOf(found, nowMs) };
+      const isSmall = gainMs >= 0 && !isWorthTouching(found.expiresAtMs - nowMs, gainMs);
+      const isUnmet = call.ifNoTtl === true && (found.ownTtlMs !== undefined || gainMs < 0);
+      if (isSmall || isUnmet) return { result: sessionOf(found, nowMs) };
       return { result: sessionOf(next.record, nowMs), record: next.record };
     }
     case "end": {

@@ -277,6 +277,13 @@ export class SharedTable {
     return value && { value, isHash: table.readIsHash };
   }
 
+  /** The approximate lifetime of the key that `getCachedKey` returned last. */
+  get readKeyLifetime() {
+    const { remainingMs, slackMs, ownTtlMs } = this.#attachment.table.readLifetime;
+    const hardExpiresInMs = (remainingMs + slackMs) * driftFactor;
+    return { expiresInMs: remainingMs * driftFactor, hardExpiresInMs, ownTtlMs };
+  }
+
   /** The approximate remaining lifetime of the session that `getCached` returned last. */
   get readCachedTtlMs(): number {
     // An entry expires early, in case this host's clock is slow.

@@ -39,8 +39,11 @@ export const full = Symbol("full");
 export type ReadResult<T> = T | undefined | typeof busy | typeof revoked;
 export type WriteResult = Stamp | typeof busy | typeof conflict | typeof revoked;
 
-/** Whether a read copies the value, returns a temporary view of it, or skips it. */
-type ValueMode = "copy" | "view" | "nothing";
+/**
+ * Whether a read copies the value, returns a temporary view of it, or skips it and reads the
+ * lifetime. `all` copies it and reads the lifetime.
+ */
+type ValueMode = "copy" | "view" | "nothing" | "all";
 
 /** The lifetime of a deleted key's tombstone, which guards against a write that was in flight. */
 const tombstoneMs = 10_000;
@@ -167,7 +170,8 @@ export class SessionTable<Value extends Uint8Array> {
   /**
    * Reads a cache entry. It always reads the clock: this process may have been paused.
    * @param staleMs how long ago its lease may have ended.
-   * @param acceptsHash whether a Redis hash is found too. `readIsHash` then tells.
+   * @param acceptsHash whether a Redis hash is found too. `readIsHash` and `readLifetime` then
+   *   describe the entry.
    * @returns undefined: the session may still exist, so no miss is counted.
    */
   getCached(
@@ -177,15 +181,21 @@ export class SessionTable<Value extends Uint8Array> {
     acceptsHash = false,
   ): Value | undefined {
     const nowMs = this.#machineClock.nowMs();
-    if (this.#read(key, nowMs, isView ? "view" : "copy", staleMs) !== true) return undefined;
+    const mode = acceptsHash ? "all" : isView ? "view" : "copy";
+    if (this.#read(key, nowMs, mode, staleMs) !== true) return undefined;
     if (this.#readIsHash && !acceptsHash) return undefined;
     this.counters.add(counter.hit);
     return this.#value;
   }
 
-  /** A cache entry's remaining lifetime, how much touches can add to it, and its own TTL. */
+  /** `readLifetime` of a cache entry. */
   cachedLifetime(key: TableKey, staleMs: number) {
     if (this.#read(key, this.#machineClock.nowMs(), "nothing", staleMs) !== true) return undefined;
+    return this.readLifetime;
+  }
+
+  /** The last cache entry's remaining lifetime, how much touches can add to it, and its own TTL. */
+  get readLifetime() {
     return {
       remainingMs: this.readRemainingMs,
       slackMs: this.#readSlackMs,
@@ -354,10 +364,11 @@ export class SessionTable<Value extends Uint8Array> {
         this.#staleMs < 0
           ? this.#slots.isAlive(at, this.#nowMs)
           : this.cache.isUsable(at, this.#nowMs, this.#staleMs);
-      if (mode === "nothing") {
+      if (mode === "nothing" || mode === "all") {
         this.#readTtlMs = this.#slots.ownTtlMs(at);
         this.#readSlackMs = this.#slots.slackMs(at);
-      } else if (isAlive) this.#value = this.#valueOf(at, mode);
+      }
+      if (isAlive && mode !== "nothing") this.#value = this.#valueOf(at, mode);
       const end = this.#slots.expiresAtMs(at);
       const low = this.#slots.versionLow(at);
       const high = this.#slots.versionHigh(at);

@@ -98,7 +98,7 @@ function readCall({ case: type, value: it }: wire.FrontMessage["kind"]): Call {
     case "reserve":
       return { type, key: valid.key(it.key), tags: valid.tags(it.tags) };
     case "touch":
-      return { type, key: valid.key(it.key), ttlMs: valid.duration(it.ttlMs) };
+      return { type, key: valid.key(it.key), ttlMs: valid.duration(it.ttlMs), ifNoTtl: it.ifNoTtl };
     case "end":
       return {
         type,

@@ -19,7 +19,6 @@ import { hasValkey, startValkey } from "../../support/valkey-servers.ts";
 import { RandomCommands, scriptSources } from "./random-commands.ts";
 import { fuzzScale, testSeed } from "../../support/test-seed.ts";
 
-const idleSeconds = 1_800;
 const ok = "+OK\r\n";
 const nil = "$-1\r\n";
 const releaseLock = "b70c2384248f88e6b75b9f89241a180f856ad852";
@@ -49,8 +48,8 @@ function isSameReply(ours: string, real: string, requests: readonly Request[]): 
   if (names.has("EVALSHA")) return real.startsWith(`${ours.trim()} script: `);
   const [ourLines, realLines] = [ours.split("\r\n"), real.split("\r\n")];
   const isSameTtl = (line: string, realLine: string, perSecond: number): boolean => {
-    const wanted = realLine === ":-1" ? idleSeconds * perSecond : Number(realLine.slice(1));
-    const areTtls = /^:\d+$/.test(line) && /^:(?:-1|\d{4,})$/.test(realLine);
+    const wanted = Number(realLine.slice(1));
+    const areTtls = /^:\d+$/.test(line) && /^:\d{4,}$/.test(realLine);
     return areTtls && Math.abs(Number(line.slice(1)) - wanted) < 300 * perSecond;
   };
   return (

@@ -326,6 +326,14 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     firstSeed: 6_035,
   },
   {
+    name: "background-touch-extends-a-ttl",
+    checker: "linearizable",
+    file: `${engine}plan-call.ts`,
+    from: "call.ifNoTtl === true",
+    to: "false",
+    firstSeed: 6_001,
+  },
+  {
     name: "window-not-refilled",
     checker: "recovery",
     file: `${engine}router.ts`,

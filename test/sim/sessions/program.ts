@@ -82,6 +82,10 @@ export class Program {
       else this.#continue();
     };
     const entry = this.#front.readCache(key.name);
+    // The history lacks this touch: it must not extend a key that has a TTL, or revive any other.
+    if (this.#habits.speaksRedis === true && entry !== undefined && random.chance(0.1)) {
+      this.#front.call({ type: "touch", key: key.name, ifNoTtl: true }, () => undefined);
+    }
     if (entry !== undefined) {
       this.#seen.hits += 1;
       this.#served();

@@ -218,7 +218,10 @@ function expire(name: string, option: TimeOption): Command {
 function timeToLive(unitMs: number): Command {
   return onKey([1, 1], () => ({
     operation: { type: "ttl" },
-    reply: ([ttlMs]) => (typeof ttlMs === "number" ? Math.round(ttlMs / unitMs) : -2),
+    reply: ([ttlMs]) => {
+      if (typeof ttlMs !== "number") return -2;
+      return ttlMs < 0 ? -1 : Math.round(ttlMs / unitMs);
+    },
   }));
 }
 

@@ -8,7 +8,7 @@
  * **Commands** become operations (key-commands.ts), which the key's primary applies
  * (protocol/operations.ts). So each is atomic across pods, and so is MULTI on one key. A plain read
  * is served from the table under its lease, without a promise. An entry that is missing or has
- * expired says nothing, so the primary is asked.
+ * expired says nothing, so the primary is asked. A key without a TTL lives while it is used.
  *
  * **Order.** The commands of a connection run at once, because many clients send all their
  * requests over one. Those of one key run one after the other, and replies leave in the order of

@@ -49,6 +49,21 @@ test("a key without a TTL gets the idle timeout at each write", () => {
   expect(change([{ type: "increment", value }], record, 2_000).record?.expiresAtMs).toBe(102_000);
 });
 
+test("a key without a TTL reports none, until it gets one", () => {
+  const ttl: Operation = { type: "ttl" };
+  const { result } = change([set(), ttl, { type: "increment", value }, ttl, expire(7), ttl]);
+  expect(result).toMatchObject({ outcomes: [1, -1, {}, -1, 1, 7] });
+});
+
+test("taking a TTL away starts the idle timeout, and invalidates", () => {
+  const persist: Operation = { type: "persist" };
+  expect(change([persist, persist, { type: "ttl" }], stored, 1_000)).toMatchObject({
+    changes: "version",
+    record: { expiresAtMs: 101_000, ownTtlMs: undefined },
+    result: { outcomes: [1, 0, -1] },
+  });
+});
+
 test("the absolute timeout caps every key's expiry, and TTL reports the capped value", () => {
   for (const operation of [set(5_000_000), expire(5_000_000)]) {
     const { result } = change([operation, { type: "ttl" }], stored, 1_000);

@@ -33,6 +33,15 @@ test("a touch that shortens the TTL is a write", () => {
   expect(plan({ type: "touch", key, ttlMs: 10 }, session).changes).toBe("version");
 });
 
+test("a background touch only extends, and only a session without a TTL", () => {
+  const touch = (found?: SessionRecord) =>
+    plan({ type: "touch", key, ifNoTtl: true }, found, { nowMs: 20_000 }).record?.expiresAtMs;
+  expect(touch(session)).toBe(120_000);
+  expect(touch(plan(write({ ttlMs: 50_000 })).record)).toBeUndefined();
+  expect(touch(session && { ...session, expiresAtMs: 500_000 })).toBeUndefined();
+  expect(touch(plan({ type: "end", key, revokes: false }, session).record)).toBeUndefined();
+});
+
 test("a record is retained as long as any record that it replaced", () => {
   const short = plan(write({ ttlMs: 10 }), session).record;
   const shorter = plan(write({ ttlMs: 5 }), short).record;

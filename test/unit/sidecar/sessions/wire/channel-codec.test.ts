@@ -63,7 +63,7 @@ const call: fc.Arbitrary<Call> = fc.oneof(
     maxValueBytes: fc.nat(1_000),
   }),
   fc.record({ type: is("peek"), key, tag, withValue: fc.boolean() }),
-  fc.record({ type: is("touch"), key, ttlMs: optional(duration) }),
+  fc.record({ type: is("touch"), key, ttlMs: optional(duration), ifNoTtl: fc.boolean() }),
   fc.record({ type: is("end"), key, revokes: fc.boolean(), ifTagged: optional(tag) }),
   fc.record({ type: is("reserve"), key, tags: fc.array(tag, { maxLength: tableLimits.maxTags }) }),
   fc.record({ type: is("search"), tag, after: optional(key) }),

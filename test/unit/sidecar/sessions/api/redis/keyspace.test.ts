@@ -31,10 +31,13 @@ function frontOf(rig: SharedSessionsRig, pod: string) {
   return { tier, keyspace, keyOf, start, apply };
 }
 
+const [idleMs, absoluteMs] = [20_000, 101_000];
+
 async function startFronts(maxStalenessMs = 0) {
   const rig = await SharedSessionsRig.start(1, undefined, {
     maxStalenessMs,
     redisTags: ["$.user"],
+    ttl: { idleMs, absoluteMs },
   });
   return { rig, one: frontOf(rig, "web-0"), other: frontOf(rig, "web-1") };
 }
@@ -60,6 +63,46 @@ test("a shorter TTL takes effect in every pod's table", async () => {
     undefined,
     undefined,
   ]);
+});
+
+test.for([
+  { reads: "hits", paceMs: 500 },
+  { reads: "misses", paceMs: idleMs - 200 },
+])("$reads keep a key without a TTL until the absolute timeout", async ({ paceMs }) => {
+  const { rig, one } = await startFronts();
+  const { time } = rig.cluster;
+  const endMs = time.nowMs() + absoluteMs;
+  await one.apply("k", set("a"));
+  const calls = vi.spyOn(FrontHost.prototype, "call");
+  while (time.nowMs() + paceMs < endMs) {
+    await time.elapse(paceMs);
+    expect(await Promise.all([one.apply("k", plainRead), one.start("k", plainRead)])).toEqual([
+      "a",
+      "a",
+    ]);
+  }
+  const touches = calls.mock.calls.filter(([{ type }]) => type === "touch");
+  calls.mockRestore();
+  expect(touches.length).toBeLessThanOrEqual(absoluteMs / (idleMs / 10));
+  await time.elapse(paceMs + 500);
+  expect(await one.apply("k", plainRead)).toBeUndefined();
+});
+
+test("a key without a TTL ends when it is not used", async () => {
+  const { rig, one } = await startFronts();
+  await one.apply("k", set("a"));
+  await rig.cluster.time.elapse(idleMs + 1);
+  expect(await one.apply("k", plainRead)).toBeUndefined();
+});
+
+test("a hit does not extend a key that another pod has given a TTL", async () => {
+  const { rig, one, other } = await startFronts();
+  await one.apply("k", set("a"));
+  await other.apply("k", { type: "expire", ttlMs: idleMs + 1_000 });
+  await rig.cluster.time.elapse(idleMs / 2);
+  expect(one.keyspace.readCached(one.keyOf("k"))).toBeDefined();
+  await rig.cluster.time.elapse(idleMs / 2 + 1_001);
+  expect(await one.apply("k", plainRead)).toBeUndefined();
 });
 
 test("a handle can be deleted, but neither read nor written", async () => {
