@@ -45,7 +45,8 @@ export async function endSessions(
   const body = JSON.stringify(isAll ? { tag } : { handle: which });
   for (const { endpoint, sessions } of found) {
     const handles = sessions.map(({ handle }) => handle).filter((it) => isAll || it === which);
-    if (handles.length === 0) continue;
+    // A tag also covers what no list shows: deleted keys, and the sessions of a gateway.
+    if (handles.length === 0 && !isAll) continue;
     const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
     if (response.ok && revoked.safeParse(response.body).success) {
       ended.push(...handles);

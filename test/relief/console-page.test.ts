@@ -104,6 +104,16 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     await button(page, "End 3 sessions").click();
     await expectText(page.getByRole("status"), "3 sessions");
     expect(await left()).toBe(":2\r\n");
+
+    const save = ["SET", "sess:secret-late", '{"user":"late"}'];
+    await redis.pipeline([save, ["DEL", "sess:secret-late"]]);
+    await page.getByLabel("Search by").selectOption("");
+    await page.getByLabel("Tag", { exact: true }).fill("late");
+    await page.keyboard.press("Enter");
+    await button(page, "Revoke anyway").click();
+    await button(page, "Revoke the tag").click();
+    await expectText(page.getByRole("status"), "0 sessions");
+    expect(await redis.pipeline([save, ["EXISTS", "sess:secret-late"]])).toContain(":0\r\n");
     expect((await Promise.all(bodies)).join()).toContain("handle");
     expect((await Promise.all(bodies)).join()).not.toMatch(/secret|"de"/);
   });

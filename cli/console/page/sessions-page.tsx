@@ -230,6 +230,13 @@ function Sessions({ filter }: { readonly filter: SessionFilter }) {
     report: (changed: number) => `Ended: ${countOf(changed, "session")}.`,
     onEnd: reading.reload,
   });
+  const endUnlisted = {
+    ...end(0),
+    question: "Revoke this tag?",
+    consequence: "It also covers sessions that a late save or a gateway could bring back.",
+    verb: "Revoke the tag",
+    report: (changed: number) => `The tag is revoked. Ended: ${countOf(changed, "session")}.`,
+  };
   const columns = ({ readAtMs, sessions }: SessionList): readonly Column<Session>[] => {
     const time = (title: string, field: "createdAtMs" | "lastUsedAtMs" | "expiresAtMs") => ({
       title,
@@ -257,7 +264,15 @@ function Sessions({ filter }: { readonly filter: SessionFilter }) {
     <Loaded reading={reading}>
       {(list) =>
         list.total === 0 ? (
-          <Empty title="No session matches">A tag must match exactly.</Empty>
+          <>
+            {filter.index === undefined && (
+              <div class="toolbar">
+                <span class="muted">{countOf(0, "session")}</span>
+                <ActionButton action={endUnlisted}>Revoke anyway</ActionButton>
+              </div>
+            )}
+            <Empty title="No session matches">A tag must match exactly.</Empty>
+          </>
         ) : (
           <>
             <div class="toolbar">

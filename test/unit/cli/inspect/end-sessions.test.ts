@@ -47,6 +47,15 @@ test("a user's sessions are revoked at each pod, or at one pod if they are share
   expect(shared.map(({ told }) => told)).toEqual([[{ tag: "ann" }], []]);
 });
 
+test.for(["this pod only", "every pod"])(
+  "a tag is revoked in %s, even if no session is listed",
+  async (scope) => {
+    const { place, told } = pod("web-0", [], scope);
+    const { good } = await endSessions([place], { ...request, which: "all" });
+    expect([told, good]).toEqual([[{ tag: "ann" }], true]);
+  },
+);
+
 test("a handle that matches no session of the user is refused", async () => {
   const { place, told } = pod("web-0", ["one"]);
   const ending = endSessions([place], { ...request, which: "two" });
