@@ -31,14 +31,15 @@ export function stepsOf(path: string): string[] {
 }
 
 /**
- * The string or number at a path, as text. In a hash, the first step names a field.
+ * The string or number at a path, as text. In a hash, the first step names a field. Half of a
+ * surrogate pair becomes U+FFFD, as clients send it, so that no visitor hides behind such a name.
  * @returns undefined for anything else, and unless the text is 1 to 255 bytes of UTF-8.
  */
 export function tagAt({ value, isHash }: StoredValue, path: string): string | undefined {
   const steps = stepsOf(path);
   const text = isHash === true ? hashText(value, steps) : documentText(value, steps);
-  if (text === undefined || text === "" || !text.isWellFormed()) return undefined;
-  return utf8Of(text).length <= maxTagBytes ? text : undefined;
+  if (text === undefined || text === "") return undefined;
+  return utf8Of(text).length <= maxTagBytes ? text.toWellFormed() : undefined;
 }
 
 function hashText(bytes: Uint8Array, [name = "", ...steps]: readonly string[]): string | undefined {

@@ -118,9 +118,14 @@ test("a hash field may be plain text, a serialized Java string or a document", (
 });
 
 test("a tag has 1 to 255 bytes of UTF-8", () => {
-  const users = ["", "x".repeat(255), "é".repeat(128), "\ud800"];
+  const users = ["", "x".repeat(255), "é".repeat(128)];
   const lengths = users.map((user) => tagIn(JSON.stringify({ user }))?.length);
-  expect(lengths).toEqual([undefined, 255, undefined, undefined]);
+  expect(lengths).toEqual([undefined, 255, undefined]);
+});
+
+test("a name with half of a surrogate pair has the tag that a client sends for it", () => {
+  const user = "eve\ud800";
+  expect(tagIn(JSON.stringify({ user }))).toBe(Buffer.from(user).toString());
 });
 
 test("no damaged value makes the path lookup throw or hang", () => {
