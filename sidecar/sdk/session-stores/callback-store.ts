@@ -18,7 +18,7 @@ export interface SpillwayStoreOptions<Data> {
   readonly sessions: SessionCacheManager;
   /**
    * Returns 0 to 4 tags, such as the user, by which the session can be listed and revoked. It is
-   * called for each write.
+   * called for each write, and when two writes conflict.
    * @default no tags
    */
   readonly tagsOf?: (session: Data) => readonly string[];
@@ -31,6 +31,9 @@ export interface SpillwayStoreOptions<Data> {
 
 /** Called once, with an error or with nothing. */
 export type Done = (error?: unknown) => void;
+
+/** After the last of these checks a save has no condition, so that contention refuses none. */
+const maxTagChecks = 4;
 
 /** The default callback, because frameworks allow callers to omit theirs. */
 const noop = (): void => undefined;
@@ -102,6 +105,7 @@ export class CallbackStore<Data extends SessionData> {
     const origin = markAsRead(session, id);
     origin.expiry = { readAtMs: Date.now(), expiresAtMs: session.cookie.expires?.getTime() };
     origin.version = entry.version;
+    origin.value = entry.value;
     origin.snapshot = snapshotSession(session);
     return session;
   }
@@ -124,13 +128,14 @@ export class CallbackStore<Data extends SessionData> {
       if (origin.snapshot?.members === snapshot.members && (isSameCookie || !this.#isStrict)) {
         await this.#extend(origin, session.cookie, isSameCookie);
       } else {
-        await this.#write(origin, value, options);
+        await this.#write(origin, session, value, options);
       }
+      origin.value = value;
       origin.snapshot = snapshot;
     });
   }
 
-  async #write(origin: Origin, value: string, options: SetOptions): Promise<void> {
+  async #write(origin: Origin, session: Data, value: string, options: SetOptions): Promise<void> {
     const { id, version } = origin;
     if (version === undefined) {
       origin.version = await this.#sessions.set(id, value, options);
@@ -138,9 +143,37 @@ export class CallbackStore<Data extends SessionData> {
       const written = await this.#sessions.compareAndSet(id, version, value, options);
       if (written !== undefined) origin.version = written;
       else if ((await this.#sessions.get(id)) !== undefined) throw conflict();
-    } else {
+    } else if ((options.tags ?? []).length === 0) {
       await this.#sessions.replace(id, value, options);
+    } else {
+      const written = await this.#sessions.compareAndSet(id, version, value, options);
+      if (written !== undefined) origin.version = written;
+      else await this.#writeUnlessSignedOut(origin, session, value, options);
     }
+  }
+
+  /**
+   * Replaces a session that another request has saved, unless that took away a tag that this one
+   * has read and still has. A revocation of that tag could not have found the session since.
+   */
+  async #writeUnlessSignedOut(origin: Origin, session: Data, value: string, options: SetOptions) {
+    const tagsIn = (json: Buffer | string | undefined): readonly string[] | undefined => {
+      const data = json === undefined ? undefined : parseSession<Data>(Buffer.from(json));
+      // `tagsOf` may call methods of the framework's session.
+      if (data !== undefined) Reflect.setPrototypeOf(data, Reflect.getPrototypeOf(session));
+      return data && this.#options.tagsOf?.(data);
+    };
+    const carried = tagsIn(origin.value)?.filter((tag) => options.tags?.includes(tag)) ?? [];
+    const { id } = origin;
+    for (let attempt = 0; attempt < maxTagChecks; attempt += 1) {
+      const entry = await this.#sessions.getEntry(id);
+      const tags = tagsIn(entry?.value);
+      if (entry === undefined || carried.some((tag) => tags?.includes(tag) !== true)) return;
+      if (attempt === maxTagChecks - 1) break;
+      const written = await this.#sessions.compareAndSet(id, entry.version, value, options);
+      if (written !== undefined) return;
+    }
+    await this.#sessions.replace(id, value, options);
   }
 
   async #touch(id: string, session: Data): Promise<void> {

@@ -17,6 +17,8 @@ export class Origin {
   readonly id: string;
   /** The version that this request last read or wrote. Undefined for a new session. */
   version: SessionVersion | undefined;
+  /** The session's JSON at that time. */
+  value: Buffer | string | undefined;
   /** The session's contents at that time. */
   snapshot: SessionSnapshot | undefined;
   /**

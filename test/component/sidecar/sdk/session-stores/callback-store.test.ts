@@ -103,6 +103,21 @@ test("a tag that is not a string is refused, or all numbers would be one user", 
   await expect(sessions.revoke({ tag: 7 as unknown as string })).rejects.toThrow("is a number");
 });
 
+test.for([
+  { other: null, after: null },
+  { other: "eve", after: "eve" },
+  { other: "ann", after: "ann late" },
+])("a late save of ann's session over one of $other leaves $after", async ({ other, after }) => {
+  const tagsOf = ({ user }: TestData) => (typeof user === "string" ? [user.slice(0, 3)] : []);
+  const { sessions, get, set } = opened({ tagsOf });
+  await set("one", session("ann first"));
+  const [slow, fast] = [await get("one"), await get("one")];
+  await set("one", Object.assign(fast as TestData, { user: other }));
+  if (other !== "ann") await sessions.revoke({ tag: "ann" });
+  await set("one", Object.assign(slow as TestData, { user: "ann late" }));
+  expect((await get("one"))?.user).toBe(after);
+});
+
 test("a touch that the local table completes calls back before Node flushes the response", async () => {
   const { sessions, set } = opened();
   const store = new CallbackStore<TestData>({ sessions });
