@@ -116,6 +116,7 @@ export function readRead(from: WireReader, end: number): pb.Read {
 
 export function writePeek(to: WireWriter, it: Init<pb.Peek>): number {
   const end = to.size;
+  if (it.ifPrefixed !== undefined) to.string(34, it.ifPrefixed);
   if (it.withValue !== undefined && it.withValue !== false) to.bool(24, it.withValue);
   if (it.tag !== undefined && it.tag !== "") to.string(18, it.tag);
   if (it.key !== undefined && it.key !== "") to.string(10, it.key);
@@ -123,12 +124,13 @@ export function writePeek(to: WireWriter, it: Init<pb.Peek>): number {
 }
 
 export function readPeek(from: WireReader, end: number): pb.Peek {
-  from.count(3);
-  const it: pb.Peek = { $typeName: "spillway.sessions.v1.Peek", key: "", tag: "", withValue: false };
+  from.count(4);
+  const it: pb.Peek = { $typeName: "spillway.sessions.v1.Peek", key: "", tag: "", withValue: false, ifPrefixed: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.key = from.string(); break;
     case 18: it.tag = from.string(); break;
     case 24: it.withValue = from.bool(); break;
+    case 34: it.ifPrefixed = from.string(); break;
     default: from.skip(tag);
   }
   return it;
@@ -208,6 +210,7 @@ export function readTouch(from: WireReader, end: number): pb.Touch {
 
 export function writeEnd(to: WireWriter, it: Init<pb.End>): number {
   const end = to.size;
+  if (it.ifPrefixed !== undefined) to.string(34, it.ifPrefixed);
   if (it.ifTagged !== undefined) to.string(26, it.ifTagged);
   if (it.revokes !== undefined && it.revokes !== false) to.bool(16, it.revokes);
   if (it.key !== undefined && it.key !== "") to.string(10, it.key);
@@ -215,12 +218,13 @@ export function writeEnd(to: WireWriter, it: Init<pb.End>): number {
 }
 
 export function readEnd(from: WireReader, end: number): pb.End {
-  from.count(3);
-  const it: pb.End = { $typeName: "spillway.sessions.v1.End", key: "", revokes: false, ifTagged: undefined };
+  from.count(4);
+  const it: pb.End = { $typeName: "spillway.sessions.v1.End", key: "", revokes: false, ifTagged: undefined, ifPrefixed: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.key = from.string(); break;
     case 16: it.revokes = from.bool(); break;
     case 26: it.ifTagged = from.string(); break;
+    case 34: it.ifPrefixed = from.string(); break;
     default: from.skip(tag);
   }
   return it;
@@ -428,6 +432,7 @@ export function readEvent(from: WireReader, end: number): pb.Event {
 
 export function writeSession(to: WireWriter, it: Init<pb.Session>): number {
   const end = to.size;
+  if (it.isDropped !== undefined && it.isDropped !== false) to.bool(80, it.isDropped);
   if (it.outcomes !== undefined) to.uint32(74, writeOutcomes(to, it.outcomes));
   if (it.isHash !== undefined && it.isHash !== false) to.bool(64, it.isHash);
   if (it.isNew !== undefined && it.isNew !== false) to.bool(56, it.isNew);
@@ -441,8 +446,8 @@ export function writeSession(to: WireWriter, it: Init<pb.Session>): number {
 }
 
 export function readSession(from: WireReader, end: number): pb.Session {
-  from.count(9);
-  const it: pb.Session = { $typeName: "spillway.sessions.v1.Session", value: undefined, version: undefined, expiresInMs: 0, hardExpiresInMs: 0, ownTtlMs: undefined, ageMs: 0, isNew: false, isHash: false, outcomes: undefined };
+  from.count(10);
+  const it: pb.Session = { $typeName: "spillway.sessions.v1.Session", value: undefined, version: undefined, expiresInMs: 0, hardExpiresInMs: 0, ownTtlMs: undefined, ageMs: 0, isNew: false, isHash: false, outcomes: undefined, isDropped: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.value = from.bytes(); break;
     case 18: it.version = readStamp(from, from.end()); break;
@@ -453,6 +458,7 @@ export function readSession(from: WireReader, end: number): pb.Session {
     case 56: it.isNew = from.bool(); break;
     case 64: it.isHash = from.bool(); break;
     case 74: it.outcomes = readOutcomes(from, from.end()); break;
+    case 80: it.isDropped = from.bool(); break;
     default: from.skip(tag);
   }
   return it;
@@ -460,17 +466,19 @@ export function readSession(from: WireReader, end: number): pb.Session {
 
 export function writeEnded(to: WireWriter, it: Init<pb.Ended>): number {
   const end = to.size;
+  if (it.isDropped !== undefined && it.isDropped !== false) to.bool(24, it.isDropped);
   if (it.outcomes !== undefined) to.uint32(18, writeOutcomes(to, it.outcomes));
   if (it.wasAlive !== undefined && it.wasAlive !== false) to.bool(8, it.wasAlive);
   return to.size - end;
 }
 
 export function readEnded(from: WireReader, end: number): pb.Ended {
-  from.count(2);
-  const it: pb.Ended = { $typeName: "spillway.sessions.v1.Ended", wasAlive: false, outcomes: undefined };
+  from.count(3);
+  const it: pb.Ended = { $typeName: "spillway.sessions.v1.Ended", wasAlive: false, outcomes: undefined, isDropped: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.wasAlive = from.bool(); break;
     case 18: it.outcomes = readOutcomes(from, from.end()); break;
+    case 24: it.isDropped = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

@@ -36,7 +36,7 @@ import type { TierHost } from "../local/tier-host.ts";
 import { type FrontComponents, FrontHost, type FrontOptions } from "./front-host.ts";
 import { Gateway, type GatewaySession } from "./gateway.ts";
 import { notAString, refusalOf, storageFull } from "./result-refusals.ts";
-import { endTagged, listTagged } from "./tagged-sessions.ts";
+import { endTagged, listTagged, type TagInDatabase } from "./tagged-sessions.ts";
 import { tagBytes } from "../wire/wire.ts";
 
 /** The settings of a shared tier that its front needs. */
@@ -224,16 +224,22 @@ export class SharedTier implements TierSessions {
     return this.#endId(id, false);
   }
 
-  async list(which: SessionsToList): Promise<Result<SessionsPage>> {
+  /** @param database The only Redis database that it covers. Absent: all. */
+  async list(which: SessionsToList, database?: number): Promise<Result<SessionsPage>> {
     const { tag, cursor } = which;
     if (cursor !== undefined && !handleRegExp.test(cursor)) return invalidCursor;
     const after = cursor === undefined ? undefined : toLatin1(keyOfHandle(cursor));
     const tier = { ttlMs: this.#host.lifetime.ttlMs, entrySizeBytes: this.#entrySizeBytes };
-    return listTagged(this.#front, { ...which, tag: this.#tagOf(tag), cursor: after }, tier);
+    return listTagged(
+      this.#front,
+      { ...which, ...this.#tagIn(tag, database), cursor: after },
+      tier,
+    );
   }
 
-  async revoke(which: SessionsToRevoke): Promise<Result<RevokedSessions>> {
-    if ("tag" in which) return this.#revokeTag(which.tag);
+  /** @param database The only Redis database that a tag covers. Absent: all. */
+  async revoke(which: SessionsToRevoke, database?: number): Promise<Result<RevokedSessions>> {
+    if ("tag" in which) return this.#revokeTag(which.tag, database);
     const ended = await ("id" in which
       ? this.#endId(which.id, true)
       : this.revokeHandle(which.handle));
@@ -348,11 +354,15 @@ export class SharedTier implements TierSessions {
     return result.type === "session" ? done : refusalOf(result, revokedId);
   }
 
-  async #revokeTag(tag: string): Promise<Result<RevokedSessions>> {
+  async #revokeTag(tag: string, database?: number): Promise<Result<RevokedSessions>> {
     const recorded = this.#gateway && (await this.#recordRevocation(tag));
     // A tier that is too full for the record still ends the sessions that it has.
     if (recorded?.ok === false && recorded !== storageFull) return recorded;
-    const ended = await endTagged(this.#front, this.#tagOf(tag), this.#redis !== undefined);
+    const ended = await endTagged(
+      this.#front,
+      this.#tagIn(tag, database),
+      this.#redis !== undefined,
+    );
     if (recorded?.ok === false) return recorded;
     return ended.ok ? { ok: true, value: { revokedAtMs: Date.now(), count: ended.value } } : ended;
   }
@@ -377,6 +387,11 @@ export class SharedTier implements TierSessions {
 
   #keyOf(id: string): string {
     return toLatin1(this.keys.forId(id));
+  }
+
+  #tagIn(tag: string, database: number | undefined): TagInDatabase {
+    const [ifPrefixed] = database === undefined ? [] : this.keys.prefixesOf(database, "");
+    return { tag: this.#tagOf(tag), ifPrefixed };
   }
 
   #tagOf(tag: string): string {

@@ -23,10 +23,16 @@ const listFailed = ({ lacksRelay }: FrontHost) =>
 const revocationFailed = ({ lacksRelay }: FrontHost) =>
   sessionsUnavailable("Some sessions of the tag may have been revoked.", lacksRelay);
 
+/** A tag in the form that the relief pods use, and the prefix of the only database that counts. */
+export interface TagInDatabase {
+  readonly tag: string;
+  readonly ifPrefixed: string | undefined;
+}
+
 /** @param which Its tag and cursor must be in the form that the relief pods use. */
 export async function listTagged(
   front: FrontHost,
-  { tag, limit, cursor, withValues: withValue, signal }: SessionsToList,
+  { tag, ifPrefixed, limit, cursor, withValues: withValue, signal }: SessionsToList & TagInDatabase,
   tier: { readonly ttlMs: number; readonly entrySizeBytes: number },
 ): Promise<Result<SessionsPage>> {
   const sessions: ListedSession[] = [];
@@ -35,7 +41,7 @@ export async function listTagged(
   for await (const keys of keysOf(front, tag, cursor, Math.min(inFlight.calls, valuesAtOnce))) {
     if (keys === undefined || signal?.aborted === true) return listFailed(front);
     const peeks = keys.map(async (key) => {
-      return [key, await front.call({ type: "peek", key, tag, withValue })] as const;
+      return [key, await front.call({ type: "peek", key, tag, ifPrefixed, withValue })] as const;
     });
     for (const [key, result] of await Promise.all(peeks)) {
       if (result.type === "refused") continue;
@@ -58,7 +64,7 @@ export async function listTagged(
  */
 export async function endTagged(
   front: FrontHost,
-  tag: string,
+  { tag, ifPrefixed }: TagInDatabase,
   mayBeRenamed: boolean,
 ): Promise<Result<number>> {
   const seen = new Set<string>();
@@ -69,7 +75,8 @@ export async function endTagged(
       if (listedKeys === undefined) return revocationFailed(front);
       const keys = listedKeys.filter((key) => !seen.has(key));
       if (mayBeRenamed) for (const key of keys) seen.add(key);
-      const end = (key: string) => front.call({ type: "end", key, revokes: true, ifTagged: tag });
+      const end = (key: string) =>
+        front.call({ type: "end", key, revokes: true, ifTagged: tag, ifPrefixed });
       for (const result of await Promise.all(keys.map(end))) {
         if (result.type !== "ended") return revocationFailed(front);
         if (result.wasAlive) count += 1;

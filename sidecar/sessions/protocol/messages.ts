@@ -3,11 +3,17 @@ import type { Stamp } from "../../../runtime/pure/stamp.ts";
 import type { RecordToWrite } from "./next-record.ts";
 import { type Change, isRead, type Outcome, payloadBytesOf } from "./operations.ts";
 
+/** Restricts a call to the keys of one Redis database. */
+interface InDatabase {
+  /** A key whose record lacks this prefix counts as not having the tag. */
+  readonly ifPrefixed?: string | undefined;
+}
+
 /** A call about one key, which its primary carries out. */
 export type KeyCall = { readonly key: string } & (
   | { readonly type: "read" }
   /** A read for a list. It finds only a session with the tag, and the front may not cache it. */
-  | { readonly type: "peek"; readonly tag: string; readonly withValue: boolean }
+  | ({ readonly type: "peek"; readonly tag: string; readonly withValue: boolean } & InDatabase)
   | {
       readonly type: "write";
       readonly session: RecordToWrite;
@@ -27,8 +33,12 @@ export type KeyCall = { readonly key: string } & (
    * session that has none, and shortens no life.
    */
   | { readonly type: "touch"; readonly ttlMs?: number | undefined; readonly ifNoTtl?: boolean }
-  /** With `ifTagged`, a session that does not have this tag is left as it is. */
-  | { readonly type: "end"; readonly revokes: boolean; readonly ifTagged?: string | undefined }
+  /** With `ifTagged`, a session that does not have this tag lives on. */
+  | ({
+      readonly type: "end";
+      readonly revokes: boolean;
+      readonly ifTagged?: string | undefined;
+    } & InDatabase)
   /** The result is `session` if the key exists afterwards, and otherwise `ended`. */
   | ({ readonly type: "change" } & Change)
 );
@@ -96,16 +106,17 @@ export interface SessionResult {
   readonly isHash?: boolean | undefined;
   /** For a change: one for each operation. */
   readonly outcomes?: readonly Outcome[] | undefined;
+  /** For a change: whether a bar has kept one of its writes from being stored. */
+  readonly isDropped?: boolean | undefined;
 }
 
 /** How a call has ended. */
 export type CallResult =
   | SessionResult
-  | {
-      readonly type: "ended";
-      readonly wasAlive: boolean;
-      readonly outcomes?: readonly Outcome[] | undefined;
-    }
+  | ({ readonly type: "ended"; readonly wasAlive: boolean } & Pick<
+      SessionResult,
+      "outcomes" | "isDropped"
+    >)
   /**
    * Nothing was changed. `ended`: there is a tombstone, so no gateway is to be asked. `hash`: only
    * a change may replace one. `large`: a change exceeds its limits.

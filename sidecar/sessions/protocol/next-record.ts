@@ -10,7 +10,7 @@
  * the revoked value had a tag, since a late save of it is then recognized. Only such a tombstone
  * has `barredUntilMs`, and any other revoked key takes no write at all. Each later record carries
  * the end of the bar unchanged, also a tombstone. It is retained that long, because the revoked
- * tombstone's expiry is among its former ones.
+ * tombstone's expiry is among its former ones. retained-tags.ts explains the bar of a single tag.
  */
 import {
   isExpected,
@@ -19,7 +19,8 @@ import {
   type Stamp,
   stampAfter,
 } from "../../../runtime/pure/stamp.ts";
-import { maxTags, type SessionRecord } from "../store/records/index.ts";
+import { latestExpiryMs, maxTags, type SessionRecord } from "../store/records/index.ts";
+import { findRetained, retainedTagsAfter } from "./retained-tags.ts";
 import type { StoredValue } from "./value-paths.ts";
 
 /** The record that is to be stored, or why there is none. */
@@ -86,7 +87,8 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
   const tags = tagsAfter(write, before, context);
   const barredUntilMs = barEndOf(context);
   const mayPass = write.passesBarUntagged === true && found?.barredUntilMs !== undefined;
-  if (barredUntilMs !== undefined && (!mayPass || (tags ?? []).length > 0)) {
+  const hasBarredTag = tags?.some((tag) => findRetained(found, tag, nowMs)?.isBarred) === true;
+  if (hasBarredTag || (barredUntilMs !== undefined && (!mayPass || (tags ?? []).length > 0))) {
     return { ok: false, refusal: "revoked" };
   }
   const { value, expected } = write;
@@ -105,8 +107,10 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
     version,
     expiresAtMs: Math.min(endMs, hardExpiresAtMs),
     hardExpiresAtMs,
+    formerExpiryMs: found && latestExpiryMs(found),
     ownTtlMs,
     tags,
+    retainedTags: context.redis && retainedTagsAfter(found, tags, nowMs),
     value,
     isHash: write.isHash,
     prefixes: write.prefixes,
@@ -167,13 +171,13 @@ export function afterExpire(
 ): SessionRecord {
   const { nowMs, lifetime } = context;
   const expiresAtMs = Math.min(nowMs + (ownTtlMs ?? lifetime.ttlMs), found.hardExpiresAtMs);
+  const next = { ...found, expiresAtMs, formerExpiryMs: latestExpiryMs(found), ownTtlMs };
   // Cache entries that still have the TTL must be invalidated, because their hits send no touch.
-  if (ownTtlMs === undefined)
-    return { ...found, version: nextVersion(context), expiresAtMs, ownTtlMs };
+  if (ownTtlMs === undefined) return { ...next, version: nextVersion(context) };
   if (expiresAtMs === found.expiresAtMs && found.ownTtlMs !== undefined) return found;
   // Among records of one version the later expiry wins, so any other needs a new version.
   const version = expiresAtMs > found.expiresAtMs ? found.version : nextVersion(context);
-  return { ...found, version, expiresAtMs, ownTtlMs };
+  return { ...next, version };
 }
 
 /**
@@ -195,11 +199,16 @@ export function tombstoneOf(revokes: boolean, context: RecordContext): SessionRe
   const expiresAtMs = Math.max(untilMs, existed ? 0 : (found?.expiresAtMs ?? 0));
   const isStillRevoked = revokes || isRevoked(found, nowMs);
   const barEndMs = found?.barredUntilMs === undefined ? undefined : barEndOf(context);
+  const retainedTags = context.redis && retainedTagsAfter(found, undefined, nowMs);
   return {
     firstVersion: version,
     version,
     expiresAtMs,
     hardExpiresAtMs: expiresAtMs,
+    formerExpiryMs: found && latestExpiryMs(found),
+    retainedTags,
+    // The first prefix tells a revocation the database.
+    prefixes: retainedTags && found?.prefixes?.slice(0, 1),
     isRevoked: isStillRevoked,
     barredUntilMs: revokes && hadTag(context) ? Math.max(expiresAtMs, barEndMs ?? 0) : barEndMs,
   };
@@ -209,9 +218,10 @@ export function tombstoneOf(revokes: boolean, context: RecordContext): SessionRe
 function hadTag({ found, nowMs, redis }: RecordContext): boolean {
   if (redis === undefined || found === undefined) return false;
   if (isAlive(found, nowMs)) return redis.tagsOf(found).length > 0;
-  return found.isRevoked !== true && (found.formerTags ?? []).length > 0;
+  return found.isRevoked !== true && found.retainedTags !== undefined;
 }
 
-function nextVersion({ found, nowMs, last = noStamp }: RecordContext): Stamp {
+/** A version above that of the record, and above all that this primary has assigned. */
+export function nextVersion({ found, nowMs, last = noStamp }: RecordContext): Stamp {
   return stampAfter(nowMs, laterStamp(found?.version ?? noStamp, last));
 }

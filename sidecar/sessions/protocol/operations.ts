@@ -110,6 +110,7 @@ interface Step {
   readonly outcome: Outcome;
   /** Absent: the record stays as it is. */
   readonly record?: SessionRecord | undefined;
+  readonly isDropped?: true;
 }
 
 type LiveRecord = SessionRecord & { readonly value: Uint8Array };
@@ -121,8 +122,11 @@ export function applyChange(change: Change, context: RecordContext) {
   const outcomes: Outcome[] = [];
   let { found } = context;
   let outcomeBytes = 0;
+  let isDropped: true | undefined;
   for (const operation of change.operations) {
-    const { outcome, record = found } = apply(operation, change.prefixes, { ...context, found });
+    const step = apply(operation, change.prefixes, { ...context, found });
+    const { outcome, record = found } = step;
+    isDropped ??= step.isDropped;
     const keptBytes = isAlive(found, context.nowMs) ? found.value.length : 0;
     const maxBytes = Math.max(change.maxValueBytes, keptBytes);
     if (record !== found && (record?.value?.length ?? 0) > maxBytes) return undefined;
@@ -131,7 +135,7 @@ export function applyChange(change: Change, context: RecordContext) {
     outcomes.push(outcome);
     found = record;
   }
-  return { outcomes, record: found };
+  return { outcomes, record: found, isDropped };
 }
 
 /** Whether an operation never changes its key. */
@@ -170,15 +174,18 @@ function apply(operation: Operation, prefixes: readonly string[], context: Recor
     if (!isSameKey) return { outcome: undefined };
     if (compareStamps(before.version, ifVersion) !== 0) return { outcome: 0 };
   }
+  let isDropped = false;
   const write = (session: RecordToWrite): SessionRecord | undefined => {
-    // A write that is refused for a barred key is dropped, and its client is not told.
+    // A write that is refused for a barred key is dropped. The front counts it, but replies OK.
     const next = afterWrite({ ...session, prefixes, passesBarUntagged: true }, context);
+    isDropped = !next.ok;
     return next.ok ? next.record : undefined;
   };
   const step = wanted.every((condition) => isMet(condition, operation, before, nowMs))
     ? perform(operation, before, write, context)
     : { outcome: 0 };
-  return returnsString ? { ...step, outcome: keyValueOf(before) } : step;
+  const outcome = returnsString ? keyValueOf(before) : step.outcome;
+  return isDropped ? { outcome, isDropped } : { outcome, record: step.record };
 }
 
 function isMet(

@@ -5,12 +5,14 @@ import {
   tombstoneOf,
   isAlive,
   isRevoked,
+  nextVersion,
   type RecordContext,
   afterTouch,
   afterWrite,
 } from "./next-record.ts";
 import { type CallResult, type KeyCall, writtenValueOf } from "./messages.ts";
 import { applyChange } from "./operations.ts";
+import { findRetained, withBarredTag } from "./retained-tags.ts";
 
 /** The response to a call, and the write that it needs. */
 export interface Plan {
@@ -47,7 +49,10 @@ export function planCall(call: KeyCall, term: number, context: RecordContext): P
   }
   const isSameVersion = found !== undefined && compareStamps(found.version, record.version) === 0;
   const earlierTags = [...(found?.tags ?? []), ...((isCommitted ? [] : found?.formerTags) ?? [])];
-  const formerTags = [...new Set(earlierTags)].filter((tag) => record.tags?.includes(tag) !== true);
+  const formerTags = [...new Set(earlierTags)].filter(
+    (tag) =>
+      record.tags?.includes(tag) !== true && findRetained(record, tag, context.nowMs) === undefined,
+  );
   if (found !== undefined && formerTags.length > maxFormerTags) {
     // Once `found` is committed, its former tags are gone for good. The front sends the call again.
     return { result: { type: "moved" }, record: { ...found, term }, changes: "none" };
@@ -67,7 +72,8 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
       return { result: resultOf(found, nowMs) };
     case "peek": {
       const isListed = isAlive(found, nowMs) && found.tags?.includes(call.tag) === true;
-      if (!isListed) return { result: { type: "refused", reason: "none" } };
+      if (!isListed || !isInDatabase(found, call))
+        return { result: { type: "refused", reason: "none" } };
       const value = call.withValue ? found.value : undefined;
       return { result: { ...sessionOf(found, nowMs), value } };
     }
@@ -97,17 +103,8 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
       if (isSmall || isUnmet) return { result: sessionOf(found, nowMs) };
       return { result: sessionOf(next.record, nowMs), record: next.record };
     }
-    case "end": {
-      const { revokes, ifTagged } = call;
-      const isDeleted = ifTagged !== undefined && wasDeletedWith(ifTagged, context);
-      if (ifTagged !== undefined && !isDeleted && found?.tags?.includes(ifTagged) !== true) {
-        return { result: { type: "ended", wasAlive: false } };
-      }
-      const wasAlive = isAlive(found, nowMs);
-      const bars = revokes && (wasAlive || isDeleted || ifTagged === undefined);
-      const record = tombstoneOf(bars, context);
-      return { result: { type: "ended", wasAlive }, record };
-    }
+    case "end":
+      return decideEnd(call, context);
     case "change":
       return decideChange(call, context);
   }
@@ -120,22 +117,48 @@ function decideChange(
   const { found, nowMs } = context;
   const applied = applyChange(call, context);
   if (applied === undefined) return { result: { type: "refused", reason: "large" } };
-  const { outcomes, record: last } = applied;
+  const { outcomes, record: last, isDropped } = applied;
   const record = last === found ? undefined : last;
   const wasAlive = isAlive(found, nowMs);
-  if (!isAlive(last, nowMs)) return { result: { type: "ended", wasAlive, outcomes }, record };
+  if (!isAlive(last, nowMs))
+    return { result: { type: "ended", wasAlive, outcomes, isDropped }, record };
   const value = last.value === writtenValueOf(call) ? undefined : last.value;
-  return { result: { ...sessionOf(last, nowMs), value, isNew: !wasAlive, outcomes }, record };
+  return {
+    result: { ...sessionOf(last, nowMs), value, isNew: !wasAlive, outcomes, isDropped },
+    record,
+  };
 }
 
-/**
- * Frameworks sign out by DEL, which does not stop a late save. So a revocation also bars the keys
- * that had its tag until they were deleted.
- */
-function wasDeletedWith(tag: string, { found, nowMs, redis }: RecordContext): boolean {
-  if (redis === undefined || found === undefined || found.value !== undefined) return false;
-  const isUnbarred = found.expiresAtMs > nowMs && found.isRevoked !== true;
-  return isUnbarred && found.formerTags?.includes(tag) === true;
+function decideEnd(
+  call: Extract<KeyCall, { type: "end" }>,
+  context: RecordContext,
+): Omit<Plan, "changes"> {
+  const { found, nowMs } = context;
+  const { revokes, ifTagged: tag } = call;
+  const wasAlive = isAlive(found, nowMs);
+  const ended = { type: "ended", wasAlive } as const;
+  if (tag === undefined) return { result: ended, record: tombstoneOf(revokes, context) };
+  const spared = { type: "ended", wasAlive: false } as const;
+  if (found === undefined || !isInDatabase(found, call)) return { result: spared };
+  if (found.tags?.includes(tag) === true) {
+    const record = tombstoneOf(revokes && wasAlive, context);
+    return { result: ended, record: revokes ? withBarredTag(record, tag) : record };
+  }
+  if (!revokes || findRetained(found, tag, nowMs)?.isBarred !== false) return { result: spared };
+  // A deleted key is revoked as a whole, because a late save by HTTP need not state its tags.
+  const isDeleted = found.value === undefined && found.expiresAtMs > nowMs;
+  const record =
+    isDeleted && found.isRevoked !== true
+      ? tombstoneOf(true, context)
+      : { ...found, version: nextVersion(context) };
+  return { result: spared, record: withBarredTag(record, tag) };
+}
+
+function isInDatabase(
+  { prefixes }: SessionRecord,
+  { ifPrefixed }: Extract<KeyCall, { type: "peek" | "end" }>,
+): boolean {
+  return ifPrefixed === undefined || prefixes?.includes(ifPrefixed) === true;
 }
 
 /** The tier's absolute timeout is only for sessions. */

@@ -1,10 +1,16 @@
 /**
  * The binary format of a record, on disk and between nodes: a header of 64 bytes, 8 bytes for each
- * tag, former tag and prefix, 8 for the end of a bar if there is one, and the value. Numbers are
- * little-endian.
+ * tag, former tag and prefix, 8 for the end of a bar if there is one, 16 for each retained tag with
+ * its end, and the value. Numbers are little-endian.
  */
 import { type Stamp, stampMs } from "../../../runtime/pure/stamp.ts";
-import { maxFormerTags, maxPrefixes, maxTags, type SessionRecord } from "./records/index.ts";
+import {
+  maxFormerTags,
+  maxPrefixes,
+  maxTags,
+  type RetainedTag,
+  type SessionRecord,
+} from "./records/index.ts";
 
 /** The size of every key. Its last 8 bytes are the hash that tables use. */
 export const keyBytes = 24;
@@ -13,9 +19,13 @@ const layoutVersion = 2;
 const headerBytes = 64;
 const tagBytes = 8;
 const barBytes = 8;
+const retainedBytes = tagBytes + 8;
 /** The maximum size of a record without its value. */
 export const maxBytesBeforeValue =
-  headerBytes + (maxTags + maxFormerTags + maxPrefixes) * tagBytes + barBytes;
+  headerBytes +
+  (maxTags + maxFormerTags + maxPrefixes) * tagBytes +
+  barBytes +
+  maxFormerTags * retainedBytes;
 
 /** Offsets in the header. */
 const at = {
@@ -24,6 +34,9 @@ const at = {
   tags: 2,
   formerTags: 3,
   prefixes: 4,
+  retainedTags: 5,
+  /** One bit for each retained tag. */
+  barredTags: 6,
   firstVersion: 8,
   version: 16,
   expiresAt: 24,
@@ -42,7 +55,8 @@ export function recordSize(record: SessionRecord): number {
   const { tags = noTags, formerTags = noTags, prefixes = noTags, value } = record;
   const hashCount = tags.length + formerTags.length + prefixes.length;
   const ownBarBytes = record.barredUntilMs === undefined ? 0 : barBytes;
-  return headerBytes + hashCount * tagBytes + ownBarBytes + (value?.length ?? 0);
+  const moreBytes = ownBarBytes + (record.retainedTags?.length ?? 0) * retainedBytes;
+  return headerBytes + hashCount * tagBytes + moreBytes + (value?.length ?? 0);
 }
 
 function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
@@ -73,6 +87,16 @@ function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
     next += tagBytes;
   }
   if (barredUntilMs !== undefined) next = to.writeDoubleLE(barredUntilMs, next);
+  if (record.retainedTags !== undefined) {
+    let barredBits = 0;
+    for (const [index, { tag, untilMs, isBarred }] of record.retainedTags.entries()) {
+      to.write(tag, next, tagBytes, "latin1");
+      next = to.writeDoubleLE(untilMs, next + tagBytes);
+      barredBits |= Number(isBarred) << index;
+    }
+    to[first + at.retainedTags] = record.retainedTags.length;
+    to[first + at.barredTags] = barredBits;
+  }
   if (value !== undefined) to.set(value, next);
 }
 
@@ -113,9 +137,15 @@ export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
   const prefixCount = view[at.prefixes] ?? 0;
   const flags = view[at.flags] ?? 0;
   const barAt = prefixesAt + prefixCount * tagBytes;
-  const valueAt = (flags & flag.barred) === 0 ? barAt : barAt + barBytes;
+  const retainedAt = (flags & flag.barred) === 0 ? barAt : barAt + barBytes;
+  const retainedCount = view[at.retainedTags] ?? 0;
+  const valueAt = retainedAt + retainedCount * retainedBytes;
   if (view.length < valueAt || view[at.layout] !== layoutVersion) return undefined;
-  if (tagCount > maxTags || formerCount > maxFormerTags || prefixCount > maxPrefixes)
+  if (
+    tagCount > maxTags ||
+    Math.max(formerCount, retainedCount) > maxFormerTags ||
+    prefixCount > maxPrefixes
+  )
     return undefined;
   const ownTtlMs = view.readDoubleLE(at.ttl);
   const record = {
@@ -129,7 +159,8 @@ export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
     tags: tagsAt(view, headerBytes, formerAt),
     formerTags: tagsAt(view, formerAt, prefixesAt),
     prefixes: prefixCount === 0 ? undefined : tagsAt(view, prefixesAt, barAt),
-    barredUntilMs: valueAt === barAt ? undefined : view.readDoubleLE(barAt),
+    retainedTags: retainedCount === 0 ? undefined : retainedTagsAt(view, retainedAt, retainedCount),
+    barredUntilMs: retainedAt === barAt ? undefined : view.readDoubleLE(barAt),
     isHash: (flags & flag.hash) === 0 ? undefined : true,
     value: (flags & flag.tombstone) === 0 ? view.subarray(valueAt) : undefined,
     isRevoked: (flags & flag.revoked) !== 0,
@@ -153,6 +184,17 @@ function tagsAt(view: Buffer, first: number, end: number): readonly string[] {
     tags.push(String.fromCharCode(...codes));
   }
   return tags;
+}
+
+function retainedTagsAt(view: Buffer, first: number, count: number): RetainedTag[] {
+  return Array.from({ length: count }, (_, index) => {
+    const tagAt = first + index * retainedBytes;
+    return {
+      tag: view.toString("latin1", tagAt, tagAt + tagBytes),
+      untilMs: view.readDoubleLE(tagAt + tagBytes),
+      isBarred: ((view[at.barredTags] ?? 0) & (1 << index)) !== 0,
+    };
+  });
 }
 
 function stampAt(view: Buffer, first: number): Stamp {

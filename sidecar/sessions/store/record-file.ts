@@ -371,10 +371,11 @@ function dbKeyOf(key: string): Buffer {
   return dbKey;
 }
 
-/** A search also finds a record by its former tags, whose removal may not be committed. */
+/** A search also finds a record by its former tags and its retained tags. */
 function indexedTagsOf(record: SessionRecord | undefined): readonly string[] {
-  const { tags = [], formerTags = [] } = record ?? {};
-  return formerTags.length === 0 ? tags : [...tags, ...formerTags];
+  const { tags = [], formerTags = [], retainedTags = [] } = record ?? {};
+  if (formerTags.length + retainedTags.length === 0) return tags;
+  return [...tags, ...formerTags, ...retainedTags.map(({ tag }) => tag)];
 }
 
 /** Doubled, because pages may be half empty. */

@@ -82,7 +82,13 @@ function readCall({ case: type, value: it }: wire.FrontMessage["kind"]): Call {
     case "read":
       return { type, key: valid.key(it.key) };
     case "peek":
-      return { type, key: valid.key(it.key), tag: valid.tag(it.tag), withValue: it.withValue };
+      return {
+        type,
+        key: valid.key(it.key),
+        tag: valid.tag(it.tag),
+        withValue: it.withValue,
+        ifPrefixed: valid.tag(it.ifPrefixed),
+      };
     case "write": {
       const session = {
         value: valid.value(it.value),
@@ -105,6 +111,7 @@ function readCall({ case: type, value: it }: wire.FrontMessage["kind"]): Call {
         key: valid.key(it.key),
         revokes: it.revokes,
         ifTagged: valid.tag(it.ifTagged),
+        ifPrefixed: valid.tag(it.ifPrefixed),
       };
     case "change":
       if (it.operations.length > changeLimits.operations) malformed();
@@ -183,10 +190,16 @@ function readResult({ case: type, value: it }: wire.ReliefMessage["kind"]): Call
         ageMs: valid.number(it.ageMs),
         isNew: it.isNew,
         isHash: it.isHash || undefined,
+        isDropped: it.isDropped || undefined,
         outcomes: it.outcomes?.outcomes.map(readOutcome),
       };
     case "ended":
-      return { type, wasAlive: it.wasAlive, outcomes: it.outcomes?.outcomes.map(readOutcome) };
+      return {
+        type,
+        wasAlive: it.wasAlive,
+        isDropped: it.isDropped || undefined,
+        outcomes: it.outcomes?.outcomes.map(readOutcome),
+      };
     case "refused":
       return { type, reason: valid.name(reasons, it.reason) };
     case "keys":

@@ -70,6 +70,13 @@ export const mutations: readonly SourceBreak[] = [
     to: "",
   },
   {
+    name: "newer-tags-push-out-a-retained-one",
+    checker: "test/unit/sidecar/sessions/protocol/next-record.tags.test.ts",
+    file: "sidecar/sessions/protocol/retained-tags.ts",
+    from: "retained.slice(0, maxFormerTags)",
+    to: "retained.slice(-maxFormerTags)",
+  },
+  {
     name: "closed-front-loses-its-lease-early",
     checker: "test/unit/sidecar/sessions/protocol/leases.test.ts",
     file: "sidecar/sessions/protocol/leases.ts",

@@ -45,7 +45,9 @@ export class MemoryStore implements RecordStore {
     return [...partitions]
       .filter((partition) => partition >= first && this.#partitions.has(partition))
       .flatMap((partition) => this.list(partition === first ? { partition, after } : { partition }))
-      .filter(([, { tags = [], formerTags = [] }]) => [...tags, ...formerTags].includes(tag));
+      .filter(([, { tags = [], formerTags = [], retainedTags = [] }]) =>
+        [...tags, ...formerTags, ...retainedTags.map((it) => it.tag)].includes(tag),
+      );
   }
 
   list({ partition, after = "" }: Cursor): readonly Entry[] {

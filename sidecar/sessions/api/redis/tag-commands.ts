@@ -1,4 +1,7 @@
-/** "Sign out everywhere": the commands that list and revoke the sessions with a tag. */
+/**
+ * "Sign out everywhere": the commands that list and revoke the sessions with a tag. They cover the
+ * database of their connection, because user 7 of another one may be another person.
+ */
 import { isUtf8 } from "node:buffer";
 import type { Result } from "../../../refusals/refusal.ts";
 import { validateIdOrTag } from "../../session-checks.ts";
@@ -16,7 +19,7 @@ export const tagCommands: Commands = {
     arity: [1, 1],
     runAlone: async ([tag], client) => {
       const which = { tag: tagOf(tag, client), limit: maxListed + 1, withValues: false };
-      const { sessions } = valueOf(await client.tier.list(which));
+      const { sessions } = valueOf(await client.tier.list(which, client.database));
       if (sessions.length <= maxListed) return sessions.map(listed);
       throw new CommandError(
         `ERR more than ${maxListed} sessions have this tag. List them by HTTP, which has pages`,
@@ -26,7 +29,7 @@ export const tagCommands: Commands = {
   "SPILLWAY.REVOKE": {
     arity: [1, 1],
     runAlone: async ([tag], client) =>
-      valueOf(await client.tier.revoke({ tag: tagOf(tag, client) })).count ?? 0,
+      valueOf(await client.tier.revoke({ tag: tagOf(tag, client) }, client.database)).count ?? 0,
   },
 };
 

@@ -13,6 +13,7 @@ export {
   maxPrefixes,
   maxTags,
   newerRecord,
+  type RetainedTag,
   retainedUntilMs,
   type SessionRecord,
 } from "./record.ts";

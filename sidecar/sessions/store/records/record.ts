@@ -27,6 +27,8 @@ export interface SessionRecord {
    * record by them too, because the tagged record may still turn out to be the current one.
    */
   readonly formerTags?: readonly string[] | undefined;
+  /** Only a tier with `redis` has them. A search finds the record by them too. @default none */
+  readonly retainedTags?: readonly RetainedTag[] | undefined;
   /** Absent in a tombstone. */
   readonly value?: Uint8Array | undefined;
   /** Whether the value is a Redis hash, as `encodeHash` writes it. @default false */
@@ -39,6 +41,15 @@ export interface SessionRecord {
   readonly barredUntilMs?: number | undefined;
 }
 
+/** A tag that the key has had, and that a late save may bring back (retained-tags.ts). */
+export interface RetainedTag {
+  readonly tag: string;
+  /** When the value that had it would have expired, in ms since 1970. */
+  readonly untilMs: number;
+  /** Whether it was revoked since, so that no write of the key may have it. */
+  readonly isBarred: boolean;
+}
+
 /** A key and its record. */
 export type Entry = readonly [key: string, record: SessionRecord];
 
@@ -46,7 +57,8 @@ export type Entry = readonly [key: string, record: SessionRecord];
 export const maxTags = 4;
 
 /**
- * The limit of `formerTags`. It is at least that of `tags`, because one write may remove them all.
+ * The limit of `formerTags`, and of `retainedTags`. It is at least that of `tags`, because one
+ * write may remove them all.
  */
 export const maxFormerTags = 8;
 

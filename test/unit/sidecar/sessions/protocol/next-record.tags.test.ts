@@ -1,4 +1,5 @@
 /** Tags from values, and bars. Each record passes through its binary format, as at an owner. */
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeHash } from "../../../../../sidecar/sessions/protocol/hash-value.ts";
 import type { KeyCall } from "../../../../../sidecar/sessions/protocol/messages.ts";
@@ -28,6 +29,14 @@ class Key {
 
   get tags(): string[] {
     return (this.#record?.tags ?? []).map((tag) => tag.trim());
+  }
+
+  /** Like a revocation of a tag, it reaches the key only if a search lists it. */
+  revoke(user: string): void {
+    const { tags = [], formerTags = [], retainedTags = [] } = this.#record ?? {};
+    const ifTagged = hashOf(user);
+    if ([...tags, ...formerTags, ...retainedTags.map(({ tag }) => tag)].includes(ifTagged))
+      this.call({ type: "end", key, revokes: true, ifTagged });
   }
 
   call(call: KeyCall) {
@@ -145,4 +154,76 @@ test("a revocation also bars a key whose user has just signed out", () => {
   it.call({ type: "end", key, revokes: true, ifTagged: hashOf("ann") });
   it.nowMs = hourMs;
   expect([it.set({ user: "ann" }), it.set({ csrf: 1 })]).toEqual([false, true]);
+});
+
+test.for([{}, { user: "bea" }])(
+  "a revocation bars its tag at a key that now has %j, and nothing else",
+  (session) => {
+    const it = new Key();
+    it.set({ user: "ann" });
+    it.set(session, 10 * hourMs);
+    it.revoke("ann");
+    expect(it.call({ type: "read", key })).toMatchObject({ value: json(session) });
+    it.nowMs = hourMs;
+    expect([it.set({ user: "ann" }), it.set({ ...session, more: 1 })]).toEqual([false, true]);
+    expect(it.write({}, ["ann"])).toEqual({ type: "refused", reason: "revoked" });
+    it.nowMs = hourMs + 1;
+    expect(it.set({ user: "ann" })).toBe(true);
+  },
+);
+
+test("a tag that was lost, and not revoked since, may come back", () => {
+  const it = new Key();
+  const sessions = [{ user: "ann" }, {}, { user: "ann" }];
+  expect(sessions.map((session) => it.set(session))).toEqual([true, true, true]);
+});
+
+test("a change says whether it has dropped a write", () => {
+  const it = revokedKey();
+  const results = [{ user: "ann" }, {}, { user: "ann" }].map((session) =>
+    it.apply({ type: "set", value: json(session) }, { type: "read" }),
+  );
+  expect(results).toMatchObject([true, undefined, true].map((isDropped) => ({ isDropped })));
+});
+
+test("whatever a thief does with a key, no write brings back a revoked tag", () => {
+  const ttlMs = fc.constantFrom(1, 1_000, undefined, 10 * hourMs);
+  const thieves = fc.nat(20).map((index) => `eve ${index}`);
+  const user = fc.oneof(fc.constantFrom(undefined, "ann"), thieves, thieves);
+  const operation = fc.oneof(
+    {
+      weight: 6,
+      arbitrary: fc.record({
+        type: fc.constant("set"),
+        value: user.map((it) => json({ user: it })),
+        ttlMs,
+      }),
+    },
+    fc.record({ type: fc.constant("expire"), ttlMs: fc.constantFrom(0, 1, 1_000) }),
+    fc.record({ type: fc.constantFrom("delete", "persist") }),
+  );
+  const act = fc.oneof(
+    {
+      weight: 20,
+      arbitrary: fc
+        .array(operation, { minLength: 1, maxLength: 3 })
+        .map((all) => (it: Key) => it.apply(...all)),
+    },
+    thieves.map((name) => (it: Key) => it.revoke(name)),
+    fc.boolean().map((revokes) => (it: Key) => it.call({ type: "end", key, revokes })),
+    fc.constantFrom(2, 40_000).map((ms) => (it: Key) => (it.nowMs += ms)),
+  );
+  const acts = fc.array(act, { maxLength: 30, size: "max" });
+  fc.assert(
+    fc.property(acts, acts, (before, after) => {
+      const it = new Key();
+      it.set({ user: "ann" });
+      for (const step of before) step(it);
+      it.revoke("ann");
+      for (const step of after) step(it);
+      it.nowMs = hourMs;
+      expect(it.set({ user: "ann" })).toBe(false);
+    }),
+    { numRuns: 200 },
+  );
 });

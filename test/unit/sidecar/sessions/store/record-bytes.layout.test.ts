@@ -31,6 +31,10 @@ const full: Required<SessionRecord> = {
   ownTtlMs: 20_000,
   tags: ["tag-one\xff"],
   formerTags: ["former-1", "former-2"],
+  retainedTags: [
+    { tag: "retain-1", untilMs: startMs + 60_000, isBarred: false },
+    { tag: "retain-2", untilMs: startMs + 70_000, isBarred: true },
+  ],
   prefixes: ["prefix-1", "prefix-2", "prefix-3"],
   value: Buffer.of(0, 255, 1),
   isHash: true,

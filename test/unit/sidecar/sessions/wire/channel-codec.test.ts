@@ -62,9 +62,15 @@ const call: fc.Arbitrary<Call> = fc.oneof(
     operations: fc.array(operation),
     maxValueBytes: fc.nat(1_000),
   }),
-  fc.record({ type: is("peek"), key, tag, withValue: fc.boolean() }),
+  fc.record({ type: is("peek"), key, tag, withValue: fc.boolean(), ifPrefixed: optional(tag) }),
   fc.record({ type: is("touch"), key, ttlMs: optional(duration), ifNoTtl: fc.boolean() }),
-  fc.record({ type: is("end"), key, revokes: fc.boolean(), ifTagged: optional(tag) }),
+  fc.record({
+    type: is("end"),
+    key,
+    revokes: fc.boolean(),
+    ifTagged: optional(tag),
+    ifPrefixed: optional(tag),
+  }),
   fc.record({ type: is("reserve"), key, tags: fc.array(tag, { maxLength: tableLimits.maxTags }) }),
   fc.record({ type: is("search"), tag, after: optional(key) }),
   fc.record({
@@ -98,12 +104,18 @@ const session: fc.Arbitrary<CallResult> = fc.record({
   ageMs: duration,
   isNew: fc.boolean(),
   isHash: optional(fc.constant(true)),
+  isDropped: optional(fc.constant(true)),
   outcomes,
 });
 const otherResult: fc.Arbitrary<CallResult | undefined> = fc.oneof(
   fc.constant(undefined),
   fc.record({ type: fc.constantFrom("moved", "unknown") }),
-  fc.record({ type: is("ended"), wasAlive: fc.boolean(), outcomes }),
+  fc.record({
+    type: is("ended"),
+    wasAlive: fc.boolean(),
+    outcomes,
+    isDropped: optional(fc.constant(true)),
+  }),
   fc.record({ type: is("keys"), keys: fc.array(key), next: optional(key) }),
   fc.record({
     type: is("refused"),

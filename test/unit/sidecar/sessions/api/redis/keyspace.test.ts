@@ -177,6 +177,35 @@ test("a session does not escape a revocation by being renamed after it was liste
   expect(await other.apply("new", plainRead)).toBeUndefined();
 });
 
+test.for([
+  { database: 0, listed: 1, left: [0, 3] },
+  { database: 1, listed: 1, left: [3, 0] },
+  { database: undefined, listed: 2, left: [0, 0] },
+])(
+  "a tag in the database $database covers its live, deleted and blank keys",
+  async ({ database, listed, left }) => {
+    const { rig, one } = await startFronts();
+    const histories = { live: [], deleted: [plainDelete], blank: [set("{}")] };
+    const each = (db: number, operationsOf: (history: Operation[]) => Operation[]) => {
+      const all = Object.entries(histories).map(([name, history]) =>
+        one.keyspace.apply(one.keyspace.keyOf(db, Buffer.from(name)), operationsOf(history)),
+      );
+      return rig.after(Promise.all(all));
+    };
+    for (const db of [0, 1]) await each(db, (history) => [set(ann), ...history]);
+    const list = one.tier.list({ tag: "ann", limit: 10, withValues: false }, database);
+    expect(valueOf(await rig.after(list)).sessions).toHaveLength(listed);
+    expect(valueOf(await rig.after(one.tier.revoke({ tag: "ann" }, database))).count).toBe(listed);
+    for (const db of [0, 1]) {
+      const saved = await each(db, () => [set(ann), plainRead]);
+      const texts = saved.map(
+        ([, it]) => typeof it === "object" && Buffer.from(it.value).toString(),
+      );
+      expect(texts.filter((it) => it === ann)).toHaveLength(left[db] ?? NaN);
+    }
+  },
+);
+
 test("a read outlasts an outage that is longer than one call", async () => {
   const { rig, one, other } = await startFronts();
   await other.apply("k", set("a"));

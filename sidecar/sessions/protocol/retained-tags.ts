@@ -1,0 +1,56 @@
+/**
+ * Lets a revocation reach the keys that have lost its tag. It applies to tiers with `redis`, whose
+ * clients save without a condition.
+ *
+ * **The problem.** A thief keeps a slow request running, and signs out with another. The key is
+ * then deleted, or names nobody, or names the thief's own account. The victim revokes her tag, and
+ * the slow request saves her session again.
+ *
+ * **The rule.** When a key loses a tag, it *retains* all tags of that value, until the latest
+ * expiry that the key has had. A search finds the key by them. A revocation *bars* its tag there:
+ * until that time, no write of the key may have it. The current value lives on, because it is not
+ * that user's.
+ *
+ * **The limit.** No tag makes room for a newer one, and one that comes back keeps its place. So a
+ * thief who signs in with many accounts cannot push out the victim's, which was there first.
+ */
+import {
+  latestExpiryMs,
+  maxFormerTags,
+  type RetainedTag,
+  type SessionRecord,
+} from "../store/records/index.ts";
+
+/** The retained tags of the record that replaces `found`, and has `nextTags`. */
+export function retainedTagsAfter(
+  found: SessionRecord | undefined,
+  nextTags: readonly string[] | undefined,
+  nowMs: number,
+): readonly RetainedTag[] | undefined {
+  if (found === undefined) return undefined;
+  const { tags = [], retainedTags } = found;
+  const losesTag = tags.some((tag) => nextTags?.includes(tag) !== true);
+  if (!losesTag && retainedTags === undefined) return undefined;
+  const all = new Map(retainedTags?.map((it) => [it.tag, it]));
+  const untilMs = latestExpiryMs(found);
+  for (const tag of tags) {
+    if (losesTag || all.has(tag)) all.set(tag, { tag, untilMs, isBarred: false });
+  }
+  const retained = [...all.values()].filter((it) => it.untilMs > nowMs);
+  return retained.length === 0 ? undefined : retained.slice(0, maxFormerTags);
+}
+
+/** @returns undefined unless the record still retains the tag. */
+export function findRetained(
+  record: SessionRecord | undefined,
+  tag: string,
+  nowMs: number,
+): RetainedTag | undefined {
+  return record?.retainedTags?.find((it) => it.tag === tag && it.untilMs > nowMs);
+}
+
+/** The record with the tag barred, if it retains it. */
+export function withBarredTag(record: SessionRecord, tag: string): SessionRecord {
+  const bar = (it: RetainedTag) => (it.tag === tag ? { ...it, isBarred: true } : it);
+  return { ...record, retainedTags: record.retainedTags?.map(bar) };
+}
