@@ -51,7 +51,7 @@ const tier = z.object({
   misses: count,
   evictions: count,
   recentEvictions: count,
-  recentRefusals: z.array(z.string()).optional(),
+  recentRefusals: z.array(z.object({ command: z.string(), count, detail: z.string() })).optional(),
   notServing: z.string().optional(),
 });
 

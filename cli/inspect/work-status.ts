@@ -317,15 +317,10 @@ function tierProblems({ name: of, report }: ObservedSidecar): Problem[] {
       ...(recentEvictions === 0 || sharedTable !== undefined
         ? []
         : [problem("SESSIONS_EVICTED", `${at} is full: ${evicted}. ${remedy}`)]),
-      ...recentRefusals.map((reason) => {
-        const why =
-          reason === "full"
-            ? "its relief pods are full. Raise relief.expansion.memory, or use shorter TTLs"
-            : "values are too large. Raise table.entrySizeBytes, or store less";
-        return problem(
-          "WRITES_REFUSED",
-          `${at} has refused Redis writes in the last 5 minutes: ${why}`,
-        );
+      ...[...Map.groupBy(recentRefusals, ({ detail }) => detail)].map(([detail, all]) => {
+        const which = all.map(({ command, count }) => `${command}: ${count} in all`).join(", ");
+        const text = `${at} has refused Redis commands in the last 5 minutes (${which}): ${detail}`;
+        return problem("COMMANDS_REFUSED", text);
       }),
     ];
   });

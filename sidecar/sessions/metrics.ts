@@ -55,11 +55,11 @@ export const tierMetrics = declareMetrics("sidecar/sessions", {
     help: "1 while calls for shared sessions fail because too few relief pods respond, else 0.",
     labels: tier,
   },
-  refusedWrites: {
+  refusedCommands: {
     kind: "counter",
-    name: "spillway_redis_refused_writes_total",
-    help: "Writes that the Redis listener refused, which frameworks often hide. `reason`: full (the relief pods are), or tooLarge (for entrySizeBytes).",
-    labels: ["tier", "reason"],
+    name: "spillway_redis_refused_commands_total",
+    help: "Commands that the Redis listener refused, which libraries often hide. `command`: a name of Redis, or other. `reason`: unsupported, badKey, tooLarge (for entrySizeBytes), full or unavailable (the relief pods are), barred (a write to a revoked key got OK and was dropped), error (any other), or probe (clients try it when they connect, and do without).",
+    labels: ["tier", "command", "reason"],
   },
   reliefSessions: {
     kind: "gauge",
@@ -142,7 +142,7 @@ export function collectTierMetrics(tiers: Tiers, metrics: Metrics): void {
   const gauges = [usable, sessions, capacityGauge, away, ...reliefGauges, ...electionGauges];
   const lastStats = new Map<string, TierState["stats"]>();
   const lastCounts = new Map<string, Counts>();
-  metrics.onCollect(refusedWritesCollector(tiers, handles.refusedWrites));
+  metrics.onCollect(refusalsCollector(tiers, handles.refusedCommands));
   metrics.onCollect(() => {
     for (const gauge of gauges) gauge.reset();
     handles.relayChannels.reset();
@@ -184,18 +184,18 @@ export function collectTierMetrics(tiers: Tiers, metrics: Metrics): void {
   });
 }
 
-function refusedWritesCollector(
+function refusalsCollector(
   tiers: Tiers,
-  counter: { inc(labels: { tier: string; reason: string }, by: number): void },
+  counter: { inc(labels: { tier: string; command: string; reason: string }, by: number): void },
 ): () => void {
-  const last = new WeakMap<object, Readonly<Record<string, number>>>();
+  const last = new WeakMap<object, number>();
   return () => {
     for (const [name, { redis }] of tiers.fronts) {
-      if (redis === undefined) continue;
-      for (const [reason, count] of Object.entries(redis.refusedWrites)) {
-        counter.inc({ tier: name, reason }, count - (last.get(redis)?.[reason] ?? 0));
+      for (const tally of redis?.refusals.all ?? []) {
+        const { command, reason, count } = tally;
+        counter.inc({ tier: name, command, reason }, count - (last.get(tally) ?? 0));
+        last.set(tally, count);
       }
-      last.set(redis, { ...redis.refusedWrites });
     }
   };
 }

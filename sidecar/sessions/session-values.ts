@@ -34,6 +34,17 @@ export interface SessionToWrite {
   readonly expected?: string;
 }
 
+/** A Redis command that was refused, or whose write was dropped, for one reason. */
+export interface RefusedCommand {
+  /** Its name, or `other`. */
+  readonly command: string;
+  readonly reason: string;
+  /** Since the sidecar has started. */
+  readonly count: number;
+  /** The cause and what to do. */
+  readonly detail: string;
+}
+
 /** The status of a tier's front in this pod. */
 export interface TierView {
   readonly name: string;
@@ -55,8 +66,8 @@ export interface TierView {
   readonly evictions: number;
   /** The evictions of the last 5 minutes. */
   readonly recentEvictions: number;
-  /** Why the Redis listener has refused writes in the last 5 minutes. Absent without `redis`. */
-  readonly recentRefusals?: readonly ("full" | "tooLarge")[];
+  /** What the Redis listener has refused in the last 5 minutes. Absent without `redis`. */
+  readonly recentRefusals?: readonly RefusedCommand[];
   /** Why the table cannot be used, as one sentence. Absent if it can. */
   readonly notServing?: string;
 }

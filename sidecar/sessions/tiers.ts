@@ -222,6 +222,6 @@ function viewOf({ host, shared, redis }: Front): TierView {
     : "too few of its relief pods respond";
   const notServing = shared.isUnavailable ? unreachable : redis?.problem;
   const unavailable = notServing === undefined ? {} : { notServing };
-  const refusals = redis && { recentRefusals: redis.recentRefusals };
+  const refusals = redis && { recentRefusals: redis.refusals.recent };
   return { ...unavailable, ...view, ...refusals, sharedTable: table };
 }

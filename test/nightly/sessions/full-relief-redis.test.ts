@@ -31,7 +31,7 @@ skipUnless(isRoot(), "needs root: it mounts a small volume")("a full relief pod"
     ];
     expect(await client.pipeline(changes)).toEqual(["+OK\r\n", ":1\r\n", ":1\r\n"]);
     expect(await processes.metricsOf("web-0")).toContain(
-      'refused_writes_total{tier="web",reason="full"} 1',
+      'refused_commands_total{tier="web",command="SET",reason="full"} 1',
     );
     expect(readFileSync(processes.logFile, "utf8")).toContain("the relief pods are full");
   });

@@ -195,6 +195,36 @@ test("the sessions of a tag are listed by handle, and revoked at every front", a
   expect(await client.send("EXISTS", ...keys)).toBe(":0\r\n");
 });
 
+test("refused commands and dropped writes are logged and counted by command", async () => {
+  const client = await at(1);
+  const save = ["SETEX", "counted", 600, '{"user":"counted"}'];
+  await client.pipeline([
+    save,
+    ["SPILLWAY.REVOKE", "counted"],
+    save,
+    save,
+    ...[
+      ["ZADD", "a", 1, "b"],
+      ["PSETEX", "k".repeat(300), 1_000, 1],
+      ["CLUSTER", "NODES"],
+    ],
+    ...[["MULTI"], ["UNLINK", "a"], ["UNLINK", "b"], ["EXEC"]],
+  ]);
+  const metrics = await tier.processes.metricsOf("web-1");
+  for (const [command, reason, count] of [
+    ["SETEX", "barred", 2],
+    ["ZADD", "unsupported", 1],
+    ["PSETEX", "badKey", 1],
+    ["EXEC", "unsupported", 1],
+    ["CLUSTER", "probe", 1],
+  ]) {
+    expect(metrics).toContain(`{tier="web",command="${command}",reason="${reason}"} ${count}\n`);
+  }
+  await eventually(() =>
+    /web-1 .*SETEX.*dropped/.test(readFileSync(tier.processes.logFile, "utf8")),
+  );
+});
+
 test("HMGET cannot amplify a reply by repeating a field", async () => {
   const client = await at(0);
   await client.send("HSET", "repeated", "f", "v".repeat(500));
@@ -307,7 +337,7 @@ test("a value that is too large is refused, logged and counted, without its key"
   errors.push(await client.ended);
   expect(errors.filter((it) => !it.startsWith("-"))).toEqual([]);
   const metrics = await tier.processes.metricsOf("web-1");
-  expect(metrics).toContain('spillway_redis_refused_writes_total{tier="web",reason="tooLarge"} 3');
+  expect(metrics).toContain('commands_total{tier="web",command="HSET",reason="tooLarge"} 2');
   const log = () => readFileSync(tier.processes.logFile, "utf8");
   await eventually(() =>
     /web-1 .*value is too large[^]*web-1 .*because of its request/.test(log()),
@@ -353,5 +383,7 @@ test("without a majority, a write gets an error and a read is disconnected after
   expect([...read, refreshed]).toEqual(["+PONG\r\n", closed, closed, closed]);
   expect(written).toMatch(/^-ERR the relief pods do not respond/);
   expect(await writer.send("PING")).toBe("+PONG\r\n");
+  const metrics = await tier.processes.metricsOf("web-0");
+  for (const name of ["GETEX", "SET"]) expect(metrics).toContain(`"${name}",reason="unavailable"`);
   expect(tier.processes.crashes).toEqual([]);
 });

@@ -57,9 +57,9 @@ export const sessionSituations: readonly Situation[] = [
   },
   {
     name: "oversized",
-    what: "The Redis listener refuses writes, because values are too large or the relief pods are full. Many frameworks hide that.",
-    says: { status: ["WRITES_REFUSED", "refused"] },
-    next: "Raise the setting that the problem names: `spec.table.entrySizeBytes` or `spec.relief.expansion.memory`.",
+    what: "The Redis listener refuses commands, for example because values are too large, or drops writes to a revoked key. Many libraries hide that.",
+    says: { status: ["COMMANDS_REFUSED", "refused"] },
+    next: "The problem names the commands, and says what to do, such as to raise `spec.table.entrySizeBytes`.",
     reproducedBy: "folder",
   },
   {

@@ -58,8 +58,9 @@ const tierSchema = {
     recentEvictions: { ...count, description: "The same, in the last 5 minutes." },
     recentRefusals: {
       type: "array",
-      items: { type: "string", enum: ["full", "tooLarge"] },
-      description: "Why the Redis listener has refused writes in the last 5 minutes.",
+      items: responseObject({ command: text, reason: text, count, detail: text }),
+      description:
+        "The commands that the Redis listener has refused or dropped in the last 5 minutes. `count` is since the sidecar has started.",
     },
     notServing: { ...text, description: "Why the table cannot be used. Absent if it can." },
   },

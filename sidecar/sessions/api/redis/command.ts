@@ -12,6 +12,8 @@ export interface Client {
   readonly keyspace: Keyspace;
   protocol: Protocol;
   database: number;
+  /** The name of the command that was started last, in upper case. */
+  command: string;
   isSubscribed: boolean;
 }
 

@@ -14,6 +14,8 @@ export interface ConnectionOwner {
   /** The memory of a connection's unparsed requests and unread replies has changed. */
   readonly onHeld: (moreBytes: number) => void;
   readonly onMalformed: (failure: ParseFailure) => void;
+  /** A command got an error. Undefined: its read has failed, which closes the connection. */
+  readonly onError: (command: string, error: string | undefined) => void;
   readonly onBug: (error: unknown) => void;
 }
 
@@ -127,7 +129,7 @@ export class Connection {
       const heldBytes = this.#dispatcher.heldBytes;
       const reply = this.#dispatcher.dispatch(request);
       if (reply instanceof Running) this.#await(reply, heldBytes + sizeOf(request));
-      else this.#reply(reply);
+      else this.#reply(this.#counted(this.#client.command, reply));
       if (this.#dispatcher.hasQuit) this.#close();
       if (this.#output.length >= limits.writeBytes) this.#write();
     }
@@ -143,6 +145,12 @@ export class Connection {
       (this.#reservedBytes < limits.reservedBytes &&
         this.#owner.reservedBytes < limits.allReservedBytes)
     );
+  }
+
+  #counted(command: string, reply: Reply): Reply {
+    const isError = typeof reply === "object" && reply !== null && "error" in reply;
+    if (isError) this.#owner.onError(command, reply.error);
+    return reply;
   }
 
   #reply(reply: Reply): void {
@@ -169,7 +177,7 @@ export class Connection {
   }
 
   #await({ reply, keyCount, isAlone }: Running, requestBytes: number): void {
-    const { protocol, tier } = this.#client;
+    const { protocol, tier, command } = this.#client;
     const slot = this.#enqueue(undefined, requestBytes + keyCount * tier.entrySizeBytes);
     this.#isAlone = isAlone;
     const settle = (text: string | null): void => {
@@ -185,10 +193,13 @@ export class Connection {
       });
     };
     void reply
-      .then((it) => encodeReply(it, protocol))
+      .then((it) => encodeReply(this.#counted(command, it), protocol))
       .then(settle, (error: unknown) => {
         const isRefusal = error instanceof CommandError;
-        if (!isRefusal && !(error instanceof ReadFailure)) this.#owner.onBug(error);
+        if (isRefusal) this.#owner.onError(command, error.message);
+        else if (!(error instanceof ReadFailure)) this.#owner.onBug(error);
+        // The commands that a closed connection had left are cancelled in the same way.
+        else if (!this.#socket.destroyed) this.#owner.onError(command, undefined);
         settle(isRefusal ? encodeReply({ error: error.message }, protocol) : null);
       });
   }

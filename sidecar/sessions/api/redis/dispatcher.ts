@@ -71,6 +71,7 @@ export class Dispatcher {
 
   #dispatch(request: readonly Buffer[]): Reply | Running {
     const [name, args] = [wordOf(request[0]), request.slice(1)];
+    this.#client.command = name;
     const command = commands.get(name);
     if (command === undefined) return this.#control(name, request);
     if (args.length < command.arity[0] || args.length > command.arity[1]) throw wrongArity(name);
@@ -104,15 +105,15 @@ export class Dispatcher {
     const { key, operations, reply } = transaction.plan();
     if (key === undefined) return reply([]);
     const { keyspace, database } = this.#client;
-    const outcomes = this.#apply(keyspace.keyOf(database, key), operations);
+    const outcomes = this.#apply(keyspace.keyOf(database, key, name), operations);
     return new Running(outcomes.then(reply), operations.length);
   }
 
   #start(plan: KeyPlan): Reply | Running {
-    const { keyspace, database, tier } = this.#client;
+    const { keyspace, database, tier, command } = this.#client;
     const [first] = plan.keys;
     if (first !== undefined && plan.keys.length === 1) {
-      const key = keyspace.keyOf(database, first);
+      const key = keyspace.keyOf(database, first, command);
       const isFree = this.#lastOfKey.size === 0 || !this.#lastOfKey.has(orderKeyOf(key));
       const cached = isFree && plan.operation === plainRead ? keyspace.readCached(key) : undefined;
       if (cached !== undefined) return plan.reply([cached]);
@@ -126,7 +127,9 @@ export class Dispatcher {
     if (plan.keys.length > maxKeys) {
       throw new CommandError(`ERR a command may have ${maxKeys} keys. Split it`);
     }
-    const each = plan.keys.map((it) => this.#apply(keyspace.keyOf(database, it), [plan.operation]));
+    const each = plan.keys.map((it) =>
+      this.#apply(keyspace.keyOf(database, it, command), [plan.operation]),
+    );
     return new Running(
       Promise.all(each).then((all) => replyOf(plan, all.flat())),
       each.length,

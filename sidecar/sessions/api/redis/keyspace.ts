@@ -23,16 +23,16 @@ export interface Key {
   readonly text: string;
   /** The id of its session. Undefined: nothing can be stored under it. */
   readonly id: string | undefined;
+  /** The command under which a dropped write is counted. */
+  readonly command: string;
 }
-
-/** Why a write was refused. */
-export type RefusalReason = "full" | "tooLarge";
 
 /** The dependencies of a keyspace. */
 export interface KeyspaceComponents {
   readonly timers: Timers;
   readonly clock: Clock;
-  readonly onRefused: (reason: RefusalReason) => void;
+  /** A command's write to a barred key was dropped. */
+  readonly onDropped: (command: string) => void;
 }
 
 /** A read has failed. Any reply would be taken for "no session", so the connection is closed. */
@@ -75,11 +75,16 @@ export class Keyspace {
     this.#components = components;
   }
 
-  keyOf(database: number, bytes: Buffer): Key {
+  keyOf(database: number, bytes: Buffer, command = ""): Key {
     const text = bytes.length > maxKeyBytes ? "" : bytes.toString();
     const isValid = text !== "" && (!text.includes("\uFFFD") || isUtf8(bytes));
     const isStorable = isValid && handleIn(text) === undefined;
-    return { database, text, id: isStorable ? this.#tier.keys.idOf(database, text) : undefined };
+    return {
+      database,
+      text,
+      command,
+      id: isStorable ? this.#tier.keys.idOf(database, text) : undefined,
+    };
   }
 
   /** @returns undefined if the table cannot tell. */
@@ -138,9 +143,8 @@ export class Keyspace {
     );
   }
 
-  /** The refusal of a value or a transaction that is too large. It is counted. */
+  /** The refusal of a value or a transaction that is too large. */
   #tooLarge({ length: count }: readonly Operation[]): CommandError {
-    this.#components.onRefused("tooLarge");
     const orAll = `. The values that a transaction writes, or reads, may have ${changeLimits.moreBytes} bytes more in all`;
     return new CommandError(
       `ERR the value is too large: with its key and ${slotHeaderBytes} bytes more it must fit into ` +
@@ -170,12 +174,12 @@ export class Keyspace {
     const prefixes = operations.some(storesValue) ? keys.prefixesOf(database, text) : [];
     const send = () => this.#tier.change(id, { operations, prefixes, maxValueBytes });
     const result = await (isReadCommand ? this.#read(id, operations, send) : send());
-    if (result.type === "session" || result.type === "ended") return result;
-    if (result.type === "refused" && result.reason === "large") throw this.#tooLarge(operations);
-    if (result.type === "refused") {
-      this.#components.onRefused("full");
-      throw new CommandError(texts.full);
+    if (result.type === "session" || result.type === "ended") {
+      if (result.isDropped === true) this.#components.onDropped(key.command);
+      return result;
     }
+    if (result.type === "refused" && result.reason === "large") throw this.#tooLarge(operations);
+    if (result.type === "refused") throw new CommandError(texts.full);
     if (isReadCommand) throw new ReadFailure();
     throw new CommandError(result.type === "unavailable" ? texts.unavailable : texts.unknown);
   }

@@ -17,6 +17,7 @@
  * **Failures.** A change is sent again only if it surely had no effect. Otherwise it gets `-ERR`.
  * A read is tried for 10 s, and then its connection is closed (keyspace.ts). It never gets nil or
  * an error, which frameworks take for "no session" before they save an empty one over it.
+ * All of these are counted by command, and so are dropped writes (refusals.ts).
  *
  * **Memory.** A running command reserves the size of its request and of its largest reply. A
  * connection that has reserved too much, or whose client does not read, is not read either
@@ -35,7 +36,8 @@ import { freeSocketPath } from "../../../http/server/unix-socket.ts";
 import type { SharedTier } from "../../front/shared-tier.ts";
 import type { RedisAddress } from "../../tier-state.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
-import { Keyspace, type RefusalReason } from "./keyspace.ts";
+import { Keyspace } from "./keyspace.ts";
+import { Refusals } from "./refusals.ts";
 
 /** The dependencies of a listener. */
 export interface RedisListenerComponents {
@@ -47,13 +49,6 @@ export interface RedisListenerComponents {
 
 const limits = { connections: 4_096, heldBytes: 64 * 1_048_576 } as const;
 const listenRetryMs = 1_000;
-/** A refused write is shown until there has been none for this long. */
-const recentMs = 5 * 60_000;
-
-const refusalMessages: Readonly<Record<RefusalReason, string>> = {
-  full: "a Redis write was refused because the relief pods are full; raise relief.expansion.memory",
-  tooLarge: "a Redis write was refused because its value is too large; raise table.entrySizeBytes",
-};
 
 const remedies = {
   socket: "Stop the program that uses it",
@@ -62,8 +57,7 @@ const remedies = {
 
 /** The listener of one tier. */
 export class RedisListener {
-  /** The writes that it has refused since it was created. */
-  readonly refusedWrites: Record<RefusalReason, number> = { full: 0, tooLarge: 0 };
+  readonly refusals: Refusals;
   /** Resolves after the first attempt to listen. A failed one is reported and repeated. */
   readonly opened: Promise<unknown>;
   readonly #name: string;
@@ -73,13 +67,16 @@ export class RedisListener {
   readonly #throttle: LogThrottle;
   readonly #servers: Server[] = [];
   readonly #connections = new Set<Connection>();
-  readonly #refusedAtMs: Record<RefusalReason, number> = { full: -Infinity, tooLarge: -Infinity };
   readonly #owner: ConnectionOwner = {
     reservedBytes: 0,
     onHeld: (moreBytes) => this.#hold(moreBytes),
     onMalformed: (reason) => {
-      if (reason === "tooLarge") this.#refused(reason);
-      else this.#warn("a Redis connection was closed because of its request", { reason });
+      this.refusals.add("", reason === "tooLarge" ? reason : "error");
+      this.#warn("a Redis connection was closed because of its request", { reason });
+    },
+    onError: (command, error) => {
+      if (error === undefined) this.refusals.add(command, "unavailable");
+      else this.refusals.addError(command, error);
     },
     // Only the stack is logged, because the message of a bug may quote a value.
     onBug: (error) => this.#warn("a Redis command failed unexpectedly", { at: framesOf(error) }),
@@ -99,7 +96,9 @@ export class RedisListener {
     this.#tier = tier;
     this.#components = components;
     this.#throttle = new LogThrottle(components.clock);
-    this.#keyspace = new Keyspace(tier, { ...components, onRefused: (it) => this.#refused(it) });
+    this.refusals = new Refusals(components.clock, (...line) => this.#warn(...line));
+    const onDropped = (command: string): void => this.refusals.add(command, "barred");
+    this.#keyspace = new Keyspace(tier, { ...components, onDropped });
     const { socketPath, port, isSameUserOnly } = address;
     const onSocket = async (server: Server, path: string): Promise<void> => {
       await freeSocketPath(path);
@@ -116,12 +115,6 @@ export class RedisListener {
   /** Why its socket or its port is not open. */
   get problem(): string | undefined {
     return [...this.#problems.values()].find((it) => it !== undefined);
-  }
-
-  /** The reasons for which it has refused writes in the last 5 minutes. */
-  get recentRefusals(): RefusalReason[] {
-    const sinceMs = this.#components.clock.nowMs() - recentMs;
-    return (["full", "tooLarge"] as const).filter((it) => this.#refusedAtMs[it] > sinceMs);
   }
 
   close(): void {
@@ -168,7 +161,7 @@ export class RedisListener {
       return;
     }
     const id = (this.#lastClient += 1);
-    const shared = { tier: this.#tier, keyspace: this.#keyspace };
+    const shared = { tier: this.#tier, keyspace: this.#keyspace, command: "" };
     const client = { id, ...shared, protocol: 2, database: 0, isSubscribed: false } as const;
     const connection = new Connection(socket, client, this.#owner);
     this.#connections.add(connection);
@@ -185,13 +178,6 @@ export class RedisListener {
       );
       largest.destroy();
     }
-  }
-
-  /** Frameworks hide a failed save, so it must be seen here. */
-  #refused(reason: RefusalReason): void {
-    this.refusedWrites[reason] += 1;
-    this.#refusedAtMs[reason] = this.#components.clock.nowMs();
-    this.#warn(refusalMessages[reason], { count: this.refusedWrites[reason] });
   }
 
   #warn(message: string, fields: object): void {

@@ -87,7 +87,7 @@ export const lockCommands: Commands = {
     runAlone: async ([from = noBytes, to = noBytes], { keyspace, database }) => {
       const exists = await keyspace.rename(
         keyspace.keyOf(database, from),
-        keyspace.keyOf(database, to),
+        keyspace.keyOf(database, to, "RENAME"),
       );
       return exists ? ok : { error: "ERR no such key" };
     },

@@ -274,15 +274,25 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     ],
   ],
   [
-    "Redis writes that were refused",
+    "Redis commands that were refused",
     [
       observed("a", {
-        tiers: [{ ...table, hits: { front: 0 }, recentRefusals: ["full", "tooLarge"] }],
+        tiers: [
+          {
+            ...table,
+            hits: { front: 0 },
+            recentRefusals: [
+              { command: "SCAN", count: 50, detail: "move it" },
+              { command: "SET", count: 2, detail: "store less" },
+              { command: "SADD", count: 7, detail: "move it" },
+            ],
+          },
+        ],
       }),
     ],
     [
-      withFacts("SessionTier carts", "a-0", "refused", "relief.expansion.memory"),
-      withFacts("SessionTier carts", "a-0", "refused", "table.entrySizeBytes"),
+      withFacts("SessionTier carts", "a-0", "refused", "SCAN", "50", "SADD", "7", "move it"),
+      withFacts("SessionTier carts", "a-0", "refused", "SET", "2", "store less"),
     ],
   ],
   [

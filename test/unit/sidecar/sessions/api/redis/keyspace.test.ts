@@ -20,7 +20,7 @@ function frontOf(rig: SharedSessionsRig, pod: string) {
   const { time } = rig.cluster;
   const tier = rig.tiersOf(pod).fronts.get("web")?.shared;
   if (tier === undefined) throw new Error(`${pod} is no front`);
-  const keyspace = new Keyspace(tier, { timers: time, clock: time, onRefused: () => undefined });
+  const keyspace = new Keyspace(tier, { timers: time, clock: time, onDropped: () => undefined });
   const keyOf = (name: string) => keyspace.keyOf(0, Buffer.from(name));
   const start = async (name: string, operation: Operation) => {
     const [outcome] = await keyspace.apply(keyOf(name), [operation]);
