@@ -2,7 +2,9 @@
  * Names in package-lock.json the packages of platforms that the registry at hand did not serve.
  * Without them `npm ci` refuses the lock file on every platform; with them the others are left out
  * as they should be. `npm run lock` after adding a package; test/tidy fails when it was forgotten.
+ * It also asks the registry for each missing `integrity`, without which npm verifies nothing.
  */
+import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { top } from "../test/tidy/tree.ts";
@@ -10,6 +12,7 @@ import { top } from "../test/tidy/tree.ts";
 /** One entry of `packages` in a lock file, as far as it matters here. */
 interface LockEntry {
   readonly version?: string;
+  readonly integrity?: string;
   readonly dev?: boolean;
   readonly engines?: unknown;
   readonly hasInstallScript?: boolean;
@@ -80,10 +83,22 @@ export function completeLock(lock: LockFile): LockFile {
   return { ...lock, packages: { "": root, ...Object.fromEntries(entries) } };
 }
 
+/** @returns the paths of the entries that have no `integrity`. */
+export function unverifiedPackages({ packages }: LockFile): string[] {
+  return Object.keys(packages).filter((path) => path !== "" && !packages[path]?.integrity);
+}
+
 if (import.meta.main) {
   const file = join(top, "package-lock.json");
   const lock = JSON.parse(readFileSync(file, "utf8")) as LockFile;
   const missing = missingPackages(lock);
-  if (missing.length > 0) writeFileSync(file, `${JSON.stringify(completeLock(lock), null, 2)}\n`);
+  const whole = missing.length > 0 ? completeLock(lock) : lock;
+  for (const path of unverifiedPackages(whole)) {
+    const { version, ...entry } = whole.packages[path] ?? {};
+    const view = ["view", `${path.split("node_modules/").at(-1)}@${version}`, "dist.integrity"];
+    const integrity = execFileSync("npm", view, { encoding: "utf8" }).trim();
+    whole.packages[path] = { version: version ?? "", integrity, ...entry };
+  }
+  writeFileSync(file, `${JSON.stringify(whole, null, 2)}\n`);
   process.stdout.write(`package-lock.json: ${missing.length} packages of other platforms added\n`);
 }

@@ -1,5 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { completeLock, type LockFile, missingPackages } from "../../tools/complete-lock-file.ts";
+import {
+  completeLock,
+  type LockFile,
+  missingPackages,
+  unverifiedPackages,
+} from "../../tools/complete-lock-file.ts";
 import { shippedTrees } from "./modules.ts";
 import {
   folderFindings,
@@ -52,6 +57,7 @@ describe("the repository", () => {
     const [file] = readFiles(/^package-lock\.json$/);
     const lock = JSON.parse(file?.text ?? "") as LockFile;
     expect(missingPackages(lock), "run npm run lock").toEqual([]);
+    expect(unverifiedPackages(lock), "run npm run lock").toEqual([]);
   });
 
   test("lists every package that has an install script in allowScripts", () => {
@@ -138,6 +144,7 @@ describe("the checks of the repository", () => {
     expect(missingPackages(lock).map(({ name }) => name)).toEqual(["@a/cli-darwin-arm64"]);
     const whole = completeLock(lock);
     expect(missingPackages(whole)).toEqual([]);
+    expect(unverifiedPackages(whole)).toContain("node_modules/@a/cli-darwin-arm64");
     expect(whole.packages["node_modules/@a/cli-darwin-arm64"]).toEqual({
       version: "1.0.0",
       cpu: ["arm64"],
