@@ -245,18 +245,21 @@ const certificatePattern: StringFormat = {
   maxLength: 64,
 };
 
-const certificateList = (description: string) =>
+const certificateList = (description: string, byDefault = ["*"]) =>
   z
     .array(formattedField(certificatePattern, { description: "A name, or a prefix and `*`." }))
     .max(64)
-    .default(["*"])
+    .default(byDefault)
     .meta({ description });
 
 const certificates = z
   .strictObject({
     fronts: certificateList("The certificates that may use the sessions."),
     relief: certificateList("The certificates that may store them."),
-    relays: certificateList("The certificates that may be relays."),
+    relays: certificateList(
+      "The certificates that may be relays. A relay can act as any front, so by default none may.",
+      [],
+    ),
   })
   .meta({
     description:

@@ -630,11 +630,10 @@ spec:
                           - rule: self.matches(r'^([-A-Za-z0-9.]+\*?|\*)$')
                             message: is malformed. Write the name of a certificate such as web, or a prefix such as relief-*.
                     relays:
-                      description: The certificates that may be relays.
+                      description: The certificates that may be relays. A relay can act as any front, so by default none may.
                       maxItems: 64
                       type: array
-                      default:
-                        - "*"
+                      default: []
                       items:
                         type: string
                         maxLength: 64

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { stringify } from "yaml";
 import { loadNode } from "../../../../cli/run/node-file.ts";
+import { tierManifest } from "../../../support/manifests.ts";
 import { repository } from "../../../support/running-folder.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
@@ -21,4 +22,16 @@ test("a node accepts what `spillway init` writes, with its limit and schedule, o
   expect(resources.map(({ spec }) => JSON.parse(spec))).toMatchObject([
     { queue: { durability: "Disk" }, rateLimit: { demand: { perSecond: 2 } }, schedules: [{}] },
   ]);
+});
+
+test("a tier that names certificates admits no relays but those that it names", async () => {
+  const folder = temporaryFolder();
+  const spec = { relief: {}, certificates: { fronts: ["web"] } };
+  const tier = tierManifest((it) => Object.assign(it.spec, spec));
+  const credentials = { certificateFile: "r.pem", privateKeyFile: "r.key" };
+  const node = { name: "r", roles: ["relief"], credentials, folder: "state" };
+  writeFileSync(join(folder, "tier.yaml"), stringify(tier));
+  writeFileSync(join(folder, "r.yaml"), stringify(node));
+  const { resources } = await loadNode(join(folder, "r.yaml"), { PATH: "", HOME: "" });
+  expect(resources[0]?.ring?.certificates).toMatchObject({ fronts: ["web"], relays: [] });
 });
