@@ -2,6 +2,9 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
 
+/** The port of the operations listener demands it of each POST. A forged request lacks it. */
+export const opsHeader = "spillway-ops";
+
 /**
  * Whether a request may come from a web page: it has an `Origin`, or its `Host` is a name other
  * than localhost, which may have been pointed here by DNS rebinding.

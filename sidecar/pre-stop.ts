@@ -9,6 +9,7 @@
  */
 import { request } from "node:http";
 import { parseArgs } from "node:util";
+import { opsHeader } from "../runtime/web-pages.ts";
 
 const timeoutMs = 2_000;
 
@@ -18,7 +19,7 @@ const call = request({
   port: values["ops-port"],
   path: "/v1/drain",
   method: "POST",
-  headers: { prefer: "respond-async" },
+  headers: { prefer: "respond-async", [opsHeader]: "1" },
   timeout: timeoutMs,
 });
 call.once("response", ({ statusCode }) => process.exit(statusCode === 202 ? 0 : 1));

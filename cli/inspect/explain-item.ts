@@ -79,18 +79,23 @@ export async function explainItem(
     );
   }
   const reply = await queryEach(issuerFirst(endpoints, ticket), ticket);
-  const explained = explanation.safeParse(reply.response.body).data;
-  if (explained === undefined) return toRefusal(reply, ticket, pods);
-  const { state, nodeId: node = reply.endpoint.nodeId } = explained;
+  const redacted = explanation.safeParse(reply.response.body).data;
+  if (redacted === undefined) return toRefusal(reply, ticket, pods);
+  const { nodeId: node = reply.endpoint.nodeId } = redacted;
   const owner = endpoints.find(({ nodeId }) => nodeId === node);
+  const details = await fetchDetails(owner, ticket, pods);
+  // Only a call with a token gets the tickets of other items and the text of an error.
+  const call = { method: "GET", path: pathOf(ticket), timeoutMs, needsToken: true } as const;
+  const whole = details.item && (await owner?.request(call));
+  const explained = explanation.safeParse(whole?.ok === true && whole.body).data ?? redacted;
   const found: FoundItem = {
-    state,
+    state: explained.state,
     pod: owner?.name ?? withNames(node, pods),
     reasons: explained.reasons.map(({ code, message }) => ({
       code,
       text: withNames(message, pods),
     })),
-    ...(await fetchDetails(owner, ticket, pods)),
+    ...details,
   };
   const { pod, item, withheld } = found;
   const body = { ...explained, pod, attempts: item?.attempts, ...inputOf(item), withheld };

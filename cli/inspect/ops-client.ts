@@ -10,6 +10,7 @@ import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import type { Duplex } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
 import { errorMessage } from "../../runtime/error-message.ts";
+import { opsHeader } from "../../runtime/web-pages.ts";
 import type { OpsRequest, OpsResult } from "./sidecar-endpoint.ts";
 
 export interface OpsTransport {
@@ -113,6 +114,7 @@ async function exchange(stream: Duplex, call: OpsRequest, signal: AbortSignal) {
     signal,
     headers: {
       host,
+      [opsHeader]: "1",
       connection: method === "GET" ? "keep-alive" : "close",
       ...(body === ""
         ? {}

@@ -396,10 +396,14 @@ export function deadProblems(
     const dead = queues.reduce((sum, { counts }) => sum + counts.dead, 0);
     const [items, areDead] =
       dead === 1 ? ["1 item", "is dead,"] : [`${dead} items`, "are dead, the last"];
+    // A pod names no ticket without a token.
+    const why = last.ticket
+      ? `explain ${target} ${last.ticket}`
+      : `items ${target} ${name} --state dead`;
     const commands =
-      `. spillway explain ${target} ${last.ticket} shows why. After you have corrected it, ` +
+      `. spillway ${why} shows why. After you have corrected it, ` +
       `spillway redrive ${target} ${name} tries them again`;
-    const areShellSafe = [last.ticket, name].every((word) => shellSafe.test(word));
+    const areShellSafe = [last.ticket || name, name].every((word) => shellSafe.test(word));
     const text = `${items} of the Demand ${name} ${areDead} with ${last.code || "no code"}`;
     problems.push(problem("ITEMS_DEAD", areShellSafe ? `${text}${commands}` : text));
   }

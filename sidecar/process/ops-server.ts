@@ -1,4 +1,4 @@
-import type { FastifyInstance } from "fastify";
+import type { FastifyInstance, FastifyRequest } from "fastify";
 import { acceptJson, acceptPayloads } from "../http/bodies/body-parsers.ts";
 import { listCapabilitiesRoute } from "../work/api/http/capability-routes.ts";
 import { liftHoldsRoute, redriveItemsRoute } from "../work/api/http/dead-item-routes.ts";
@@ -24,6 +24,9 @@ import { tierRoutes } from "../sessions/api/http/tier-routes.ts";
 import { checkOpsToken, type OpsTokens, requireOpsToken } from "./ops-tokens.ts";
 import { ringRoutes } from "./ring-routes.ts";
 import { listenOnSocket } from "../http/server/unix-socket.ts";
+import { redactedExplanation } from "../work/service/explanation-view.ts";
+import type { DemandReport } from "../reports/demand-report.ts";
+import { opsHeader } from "../../runtime/web-pages.ts";
 import { refuseWebPages } from "../http/server/web-pages.ts";
 
 export interface OpsComponents extends ServerComponents, BudgetContext {
@@ -33,26 +36,35 @@ export interface OpsComponents extends ServerComponents, BudgetContext {
   readonly version: string;
 }
 
+const sharingHeaders = [
+  "Idempotency-Key",
+  "Spillway-Unique-Key",
+  "Spillway-Ordering-Key",
+  "Spillway-Submitter",
+];
+
 /**
  * The operations listener, for administrators and the command `spillway`. It lists peers, demands,
  * capabilities and tiers, drains the node, adds one item and waits for it, explains why an item
  * waits, redrives items, lifts holds, and shows when sessions were used and when they expire.
  *
  * In a pod it listens on loopback, so anybody who may forward the pod's ports can call it. Under
- * `spillway up` it is a unix socket. Items and search results therefore need a token from the
- * application's listener (`ops-tokens.ts`). Even with it, nobody can pull or settle items here, or
- * read sessions.
+ * `spillway up` it is a unix socket. Items, the tickets of others, workers' errors and search
+ * results therefore need a token from the application's listener (`ops-tokens.ts`). Even with it,
+ * nobody can pull or settle items here, or read sessions.
  */
 export class OpsServer {
   /** For tests that inject calls. */
   readonly app: FastifyInstance;
   readonly #components: OpsComponents;
+  #isOnPort = false;
 
   constructor(components: OpsComponents) {
     this.#components = components;
     this.app = createServer(components, { max: apiLimits.connections });
     this.app.server.requestTimeout = apiLimits.waitMs;
     refuseWebPages(this.app);
+    this.#refuseForgedPosts();
     this.#peers();
     this.app.get("/v1/version", async () => ({ version: components.version }));
     this.app.get("/v1/readiness", async () => components.node.readiness());
@@ -68,8 +80,12 @@ export class OpsServer {
     // Loaded when the listener opens.
     void this.app.register(async (items) => {
       refuseUnconfigured(items, components.node);
-      explainRoute(items, components);
-      listDemandsRoute(items, components);
+      explainRoute(items, components, (view, call) =>
+        this.#hasToken(call) ? view : redactedExplanation(view),
+      );
+      listDemandsRoute(items, components, "pod", (report, call) =>
+        this.#isOnPort && !this.#hasToken(call) ? withoutTickets(report) : report,
+      );
       activityRoute(items, components);
       listCapabilitiesRoute(items, components);
       listSessionsRoute(items, components, false);
@@ -113,6 +129,7 @@ export class OpsServer {
     readonly host: string;
     readonly port: number;
   }> {
+    this.#isOnPort = true;
     return listenOn(this.app, address);
   }
 
@@ -128,6 +145,19 @@ export class OpsServer {
     return closeServer(this.app, this.#components.timers, 0);
   }
 
+  #hasToken({ headers }: FastifyRequest): boolean {
+    return this.#components.opsTokens.accepts(headers.authorization);
+  }
+
+  /** A program that posts to the address of a visitor's webhook would otherwise drain its pod. */
+  #refuseForgedPosts(): void {
+    this.app.addHook("onRequest", async ({ method, headers }, reply) => {
+      if (!this.#isOnPort || method === "GET" || opsHeader in headers) return undefined;
+      const detail = "This listener changes something only with the header Spillway-Ops: 1.";
+      return sendProblem(reply, { code: "FORBIDDEN", detail });
+    });
+  }
+
   #peers(): void {
     this.app.get<{ Querystring: PageQuery }>(
       "/v1/peers",
@@ -141,12 +171,22 @@ export class OpsServer {
   }
 }
 
-/** A client that guessed such a key would get another client's ticket, or replace its request. */
+function withoutTickets({ lastDead, progress, schedules, ...report }: DemandReport): DemandReport {
+  return {
+    ...report,
+    lastDead: lastDead && { ...lastDead, ticket: "" },
+    progress: progress && { ...progress, ticket: "" },
+    schedules: schedules?.map((it) => ({ ...it, ticket: undefined })),
+  };
+}
+
+/**
+ * A client that guessed such a key would get another client's ticket, replace its request, hold up
+ * its items, or put an outcome into its stream.
+ */
 function refuseSharingKeys(app: FastifyInstance): void {
   app.addHook("onRequest", async ({ headers }, reply) => {
-    const name = ["Idempotency-Key", "Spillway-Unique-Key"].find(
-      (it) => it.toLowerCase() in headers,
-    );
+    const name = sharingHeaders.find((it) => it.toLowerCase() in headers);
     if (name === undefined) return undefined;
     const detail = `This listener does not support the header ${name}. Leave it out.`;
     return sendProblem(reply, { code: "INVALID_ARGUMENT", detail, fieldPath: `headers.${name}` });

@@ -30,7 +30,7 @@ let ticket = "";
 async function ask(sidecar: SidecarProcess, path: string, body?: object) {
   const answer = await fetch(`${sidecar.opsUrl}${path}`, {
     ...(body === undefined ? {} : { method: "POST", body: JSON.stringify(body) }),
-    headers: { "content-type": "application/json" },
+    headers: { "content-type": "application/json", "spillway-ops": "1" },
   });
   return { status: answer.status, body: (await answer.json()) as Record<string, unknown> };
 }

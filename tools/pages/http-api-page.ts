@@ -140,9 +140,13 @@ export const opsRoutes = [
   {
     method: "POST",
     path: "/v1/demands/{demand}/items",
-    what: "adds an item, without `Idempotency-Key` or `Spillway-Unique-Key`. With `Prefer: wait` it waits for the outcome",
+    what: "adds an item, without an idempotency key, a unique key, an ordering key or a submitter. With `Prefer: wait` it waits for the outcome",
   },
-  { method: "GET", path: "/v1/items/{ticket}/explain", what: "says why an item is not moving" },
+  {
+    method: "GET",
+    path: "/v1/items/{ticket}/explain",
+    what: "says why an item is not moving. Only with a token does it name other items, or quote an error",
+  },
   {
     method: "POST",
     path: "/v1/demands/{demand}/redrive",
@@ -153,7 +157,11 @@ export const opsRoutes = [
     path: "/v1/demands/{demand}/lift-holds",
     what: "with a token: ends holds of fairness keys, in this pod only",
   },
-  { method: "GET", path: "/v1/demands", what: "lists Demands" },
+  {
+    method: "GET",
+    path: "/v1/demands",
+    what: "lists Demands. On the port, their tickets are empty without a token",
+  },
   {
     method: "GET",
     path: "/v1/queues/activity",
@@ -277,7 +285,8 @@ function opsSection(): string {
 
 The commands \`spillway status\`, \`send\`, \`explain\`, \`redrive\` and \`sessions\` use this second listener. In a cluster it listens on
 127.0.0.1, port 17080, and \`spillway\` uses a port forward. So everybody who may forward ports of the pod can call it. It refuses calls
-with the header \`Origin\`, and calls whose \`Host\` is not an IP address. With \`spillway up\` it is a unix socket, which only the user
+with the header \`Origin\`, and calls whose \`Host\` is not an IP address. A POST to this port needs the header
+\`Spillway-Ops: 1\`. With \`spillway up\` it is a unix socket, which only the user
 who runs \`up\` can open. Some calls need a token from \`POST /v1/ops-tokens\` on the application's socket of the same sidecar,
 as \`Authorization: Bearer\`. No call pulls or settles items, or reads sessions.
 

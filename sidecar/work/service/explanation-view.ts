@@ -20,6 +20,19 @@ export function explanationViewOf(
   return { state, reasons: reasons.map((reason) => reasonViewOf(reason, nowEpochMs)) };
 }
 
+/** An explanation without the tickets of other items, and without the text of an error. */
+export function redactedExplanation(view: ExplanationView): ExplanationView {
+  const redacted = ({ code, message, facts }: ReasonView): ReasonView => {
+    const { ticket, ...others } = facts;
+    if (code === "ENDED") {
+      return { code, message: message.split(": ", 2).join(": "), facts: { ...facts, detail: "" } };
+    }
+    const text = typeof ticket === "string" ? message.replace(ticket, "another item") : message;
+    return { code, message: text, facts: others };
+  };
+  return { ...view, reasons: view.reasons.map(redacted) };
+}
+
 /** Remaining durations are converted into dates. */
 function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
   switch (reason.code) {

@@ -1,5 +1,5 @@
 /** The routes that show this node's Demands, list their items, and stream their outcomes. */
-import type { FastifyInstance } from "fastify";
+import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { DemandReport } from "../../../reports/demand-report.ts";
 import type { StreamingContext, WorkContext } from "./work-context.ts";
 import { OutcomeFeed } from "./outcome-feed.ts";
@@ -173,11 +173,15 @@ async function described({ node }: WorkContext, own: DemandReport): Promise<Part
   return { name, request, response, desiredProviders, maxProviders, ...state };
 }
 
-/** @param scope with `pod`, only its primary shows the numbers of a replicated queue. */
+/**
+ * @param scope with `pod`, only its primary shows the numbers of a replicated queue.
+ * @param shown removes from this pod's report what the caller may not read.
+ */
 export function listDemandsRoute(
   app: FastifyInstance,
   context: WorkContext,
   scope: QueueScope = "pod",
+  shown = (report: DemandReport, _request: FastifyRequest) => report,
 ): void {
   app.route<{ Querystring: PageQuery }>({
     method: "GET",
@@ -198,7 +202,7 @@ export function listDemandsRoute(
     },
     handler: async (request, reply) => {
       const { entries, next } = paginate(
-        context.node.work.demands(),
+        context.node.work.demands().map((it) => shown(it, request)),
         ({ name }) => name,
         request.query,
       );

@@ -15,7 +15,7 @@ import { encodeItemJson, payloadBytesOf } from "./item-json.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { jsonMediaType, preferredProtobufType } from "../../../http/bodies/media-type.ts";
 import { payloadFromBody } from "../../../http/bodies/payload.ts";
-import type { ItemState, ItemInfo } from "../../service/work-service.ts";
+import type { ExplanationView, ItemState, ItemInfo } from "../../service/work-service.ts";
 import { sendWithinBudget } from "../../../http/server/program-budget.ts";
 import { afterOtherRequests } from "../../../http/server/request-batching.ts";
 import { sendProblem } from "../../../http/problems/problem.ts";
@@ -206,7 +206,12 @@ function getItemRoute(app: FastifyInstance, context: WorkContext): void {
   });
 }
 
-export function explainRoute(app: FastifyInstance, context: WorkContext): void {
+/** @param shown removes what the caller may not read. */
+export function explainRoute(
+  app: FastifyInstance,
+  context: WorkContext,
+  shown = (view: ExplanationView, _request: FastifyRequest) => view,
+): void {
   app.route<{ Params: { ticket: string } }>({
     method: "GET",
     url: "/v1/items/:ticket/explain",
@@ -229,7 +234,8 @@ export function explainRoute(app: FastifyInstance, context: WorkContext): void {
     },
     handler: async (request, reply) => {
       const explained = await context.node.work.explain(request.params.ticket);
-      return explained.ok ? reply.send(explained.value) : sendProblem(reply, explained.refusal);
+      if (!explained.ok) return sendProblem(reply, explained.refusal);
+      return reply.send(shown(explained.value, request));
     },
   });
 }

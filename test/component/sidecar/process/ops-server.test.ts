@@ -78,14 +78,56 @@ describe("the ops listener", () => {
     expect((await call(`${path}&values=true`)).json()).toMatchObject({ code: "INVALID_ARGUMENT" });
   });
 
-  test.each(["Idempotency-Key", "Spillway-Unique-Key"])(
-    "refuses the header %s, which could reach another client's item",
-    async (name) => {
-      const { call } = opsServer();
-      const answer = await call("/v1/demands/pictures/items", { [name]: "order-17" }, "POST", {});
-      expect(answer.json()).toMatchObject({ status: 400, fieldPath: `headers.${name}` });
-    },
-  );
+  test.each([
+    "Idempotency-Key",
+    "Spillway-Unique-Key",
+    "Spillway-Ordering-Key",
+    "Spillway-Submitter",
+  ])("refuses the header %s, which could reach another client's item", async (name) => {
+    const { call } = opsServer();
+    const answer = await call("/v1/demands/pictures/items", { [name]: "order-17" }, "POST", {});
+    expect(answer.json()).toMatchObject({ status: 400, fieldPath: `headers.${name}` });
+  });
+
+  test("names another item in an explanation only with a token", async () => {
+    const { node, call, withToken } = opsServer();
+    const reason = {
+      code: "UNIQUE_KEY_BLOCKED",
+      message: "bob",
+      facts: { ticket: "bob" },
+    } as const;
+    const value = { state: "ready", nodeId: "web-0", reasons: [reason] } as const;
+    vi.spyOn(node.work, "explain").mockResolvedValue({ ok: true, value });
+    expect((await call("/v1/items/t1/explain")).body).not.toContain("bob");
+    expect((await call("/v1/items/t1/explain", withToken)).json()).toEqual(value);
+  });
+
+  test("on a port, names tickets in the list of demands only with a token", async () => {
+    const { node, server, call, withToken } = opsServer();
+    const [ticket, ageSeconds] = ["s3cret", 1];
+    const schedule = { name: "a", cron: "* * * * *", timeZone: "UTC", added: 1, skipped: 0 };
+    const reports = node.work.demands().map((it) => ({
+      ...it,
+      lastDead: { ticket, code: "BAD", ageSeconds },
+      progress: { ticket, text: "half", runningSeconds: 1, ageSeconds },
+      schedules: [{ ...schedule, ticket }],
+    }));
+    vi.spyOn(node.work, "demands").mockReturnValue(reports);
+    await server.listen({ host: "127.0.0.1", port: 0 });
+    expect((await call("/v1/demands", withToken)).body.match(/s3cret/g)).toHaveLength(3);
+    const { body } = await call("/v1/demands");
+    expect([body.includes("BAD"), body.includes(ticket)]).toEqual([true, false]);
+  });
+
+  test("on a port, refuses a POST that a program was tricked into", async () => {
+    const { node, server, call } = opsServer();
+    await server.listen({ host: "127.0.0.1", port: 0 });
+    for (const path of ["/v1/drain", "/v1/demands/pictures/redrive"]) {
+      expect((await call(path, {}, "POST", {})).json()).toMatchObject({ code: "FORBIDDEN" });
+    }
+    expect(node.drains).toBe(0);
+    expect((await call("/v1/drain", { "spillway-ops": "1" }, "POST")).statusCode).toBe(200);
+  });
 
   test("restricts its unix socket to the owner of the process", async () => {
     const { server } = opsServer();

@@ -15,6 +15,10 @@ test("the problem of dead items suggests explain and redrive commands", () => {
   );
 });
 
+test("the problem of dead items suggests their list if the sidecar names no ticket", () => {
+  expect(told("thumbs", "")).toContain("spillway items -n shop thumbs --state dead");
+});
+
 test.each([
   ["thumbs", "$(touch /tmp/PWNED)"],
   ["thumbs", "a\ntouch /tmp/PWNED"],

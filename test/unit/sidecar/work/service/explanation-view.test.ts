@@ -4,7 +4,10 @@
  */
 import { describe, expect, it } from "vitest";
 import type { ExplanationView } from "../../../../../sidecar/work/service/work-service.ts";
-import { explanationViewOf } from "../../../../../sidecar/work/service/explanation-view.ts";
+import {
+  explanationViewOf,
+  redactedExplanation,
+} from "../../../../../sidecar/work/service/explanation-view.ts";
 import { type ClusterNode, NodeCluster } from "../../../../support/node-cluster.ts";
 
 const demand = { name: "echo" };
@@ -257,4 +260,16 @@ describe("the explanation of a finished item", () => {
     const message = messageOf("BAD", 0, "x".repeat(4_096)) ?? "";
     expect(message).toMatch(/: x{300}…$/);
   });
+});
+
+it("a redacted explanation has neither the ticket of another item nor an error's text", () => {
+  const reasons = [
+    { code: "ORDERING_KEY_BLOCKED", ticket: "s3cret", state: "ready" },
+    { code: "UNIQUE_KEY_BLOCKED", ticket: "s3cret" },
+    { code: "ENDED", state: "dead", word: "BAD", attempts: 2, detail: "s3cret: s3cret" },
+  ] as const;
+  const view = { ...explanationViewOf({ state: "dead", reasons }, 0), nodeId: "web-0" };
+  const redacted = redactedExplanation(view);
+  expect(JSON.stringify(redacted)).not.toContain("s3cret");
+  expect(redacted.reasons.at(-1)?.message).toContain("BAD");
 });
