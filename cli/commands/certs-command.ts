@@ -6,6 +6,7 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
+  rmSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -17,6 +18,7 @@ import {
 } from "../../runtime/identity/certificate-name.ts";
 import { createCa, type IssuedCertificate, issueLeaf } from "../../runtime/identity/certificate.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
+import { whyOthersCanChange } from "../../runtime/process/private-folder.ts";
 import { certificateNameOf, isOfService } from "../../runtime/pure/node-id.ts";
 import type { CommandContext } from "./command-context.ts";
 import { exitCode, reportingErrors } from "../exit-code.ts";
@@ -59,7 +61,7 @@ function parseDays(text: string): number {
 /**
  * Writes NAME.pem and NAME.key for each name. A renewed certificate has a new key.
  * @returns one line for each certificate.
- * @throws {InputError} before anything is written, if a name or the CA cannot be used.
+ * @throws {InputError} before anything is written, if the folder, a name or the CA cannot be used.
  */
 export async function makeCertificates(
   folder: string,
@@ -67,6 +69,7 @@ export async function makeCertificates(
   { service, days }: CertsFlags,
   nowMs: number,
 ): Promise<string[]> {
+  checkFolder(folder);
   const existing = existingNames(folder);
   const names = [...new Set(given.length > 0 ? given : existing.keys())].map((name) =>
     checkedName(name, existing.get(name), service === true),
@@ -91,6 +94,13 @@ export async function makeCertificates(
     lines.push(`${stem}.pem and ${stem}.key  for ${kind}, until ${until}`);
   }
   return lines;
+}
+
+/** Another user could plant a CA of their own there, or the files that the keys are written to. */
+function checkFolder(folder: string): void {
+  const why = accessing(folder, () => whyOthersCanChange(folder));
+  if (why === undefined) return;
+  throw refused(`${folder} cannot hold keys: ${why}. Name a folder that only you may write to.`);
 }
 
 function checkedName(name: string, known: CertificateName | undefined, isService: boolean) {
@@ -125,6 +135,8 @@ function existingNames(folder: string): Map<string, CertificateName> {
 async function makeCa(folder: string, nowMs: number): Promise<IssuedCertificate> {
   const ca = await createCa({ ...defaultScope, nowMs, validForMs: caDays * dayMs });
   accessing(folder, () => mkdirSync(folder, { recursive: true, mode: 0o700 }));
+  // Another user may have made it meanwhile.
+  checkFolder(folder);
   write(join(folder, caName), ca);
   return ca;
 }
@@ -141,7 +153,9 @@ function readCa(folder: string): IssuedCertificate {
 function write(stem: string, { certificatePem, privateKeyPem }: IssuedCertificate): void {
   const replace = (path: string, text: string, mode: number): void =>
     accessing(path, () => {
-      writeFileSync(`${path}.new`, text, { mode });
+      // A file that exists would keep its owner and its mode.
+      rmSync(`${path}.new`, { force: true });
+      writeFileSync(`${path}.new`, text, { mode, flag: "wx" });
       renameSync(`${path}.new`, path);
     });
   replace(`${stem}.key`, privateKeyPem, 0o600);

@@ -1,6 +1,7 @@
 /** Queries the node of a file through its operations socket. */
 import { z } from "zod";
 import { lossShownMs } from "../../resources/index.ts";
+import { whyOthersCanChange } from "../../runtime/process/private-folder.ts";
 import { standaloneSockets } from "../../runtime/standalone-sockets.ts";
 import {
   fetchReport,
@@ -33,8 +34,12 @@ export async function nodeEndpoint(file: string, ownCommand: string): Promise<Op
   const { name, folder } = readNodeFile(file).node;
   const endpoint = socketEndpoint({ name, nodeId: name }, standaloneSockets(folder));
   const probe = await endpoint.request({ method: "GET", path: "/v1/version", timeoutMs });
-  if (probe.ok) return endpoint;
-  const text = `the node ${name} does not answer (${probe.reason})`;
+  // Another user who had made the folder would get the items and session ids of the commands.
+  const why = probe.ok ? whyOthersCanChange(folder) : undefined;
+  if (probe.ok && why === undefined) return endpoint;
+  const text = probe.ok
+    ? `the folder ${folder} of the node ${name} is not trusted: ${why ?? ""}`
+    : `the node ${name} does not answer (${probe.reason})`;
   const remedy = `Run this as its user, or start it: ${ownCommand} run ${file}`;
   throw new LocalError("NOT_RUNNING", [{ text, remedy }]);
 }

@@ -2,7 +2,7 @@
  * Private folders in world-writable locations such as /tmp and /dev/shm. Another user can create
  * any name there first, so nothing in a folder is used until `whyNotPrivate` has accepted it.
  */
-import { lstatSync, mkdirSync } from "node:fs";
+import { lstatSync, mkdirSync, statSync } from "node:fs";
 import { errorMessage } from "../error-message.ts";
 
 /**
@@ -27,4 +27,18 @@ export function whyNotPrivate(path: string): string | undefined {
   const uid = process.getuid?.();
   if (uid !== undefined && stat.uid !== uid) return `it belongs to user ${stat.uid}`;
   return (stat.mode & 0o077) === 0 ? undefined : "other users can open it";
+}
+
+/**
+ * Checks a folder that a user has named, which others may read, and which may be a symbolic link.
+ * @returns why another user could plant or replace files in it. Undefined if it does not exist.
+ */
+export function whyOthersCanChange(path: string): string | undefined {
+  const link = lstatSync(path, { throwIfNoEntry: false });
+  if (link === undefined) return undefined;
+  const [real, uid] = [statSync(path), process.getuid?.()];
+  if (uid === undefined) return undefined;
+  if (real.uid !== uid) return `it belongs to user ${real.uid}`;
+  if (![0, uid].includes(link.uid)) return `it is a link of user ${link.uid}`;
+  return (real.mode & 0o022) === 0 ? undefined : "other users can change it";
 }

@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { chmodSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { makeCertificates } from "../../../../cli/commands/certs-command.ts";
@@ -42,4 +42,18 @@ test("no second CA is created for certificates that were copied without their CA
   await makeCertificates(folder, ["web"], { days: 1 }, nowMs);
   for (const file of ["ca.pem", "ca.key"]) rmSync(join(folder, file));
   await expect(makeCertificates(folder, [], { days: 1 }, nowMs)).rejects.toThrow(/ca\.pem/);
+});
+
+test("a folder that other users can change is refused, and nothing is written", async () => {
+  const folder = temporaryFolder();
+  chmodSync(folder, 0o777);
+  await expect(makeCertificates(folder, ["web"], { days: 1 }, nowMs)).rejects.toThrow(folder);
+  expect(readdirSync(folder)).toEqual([]);
+});
+
+test("a key is never written into a file that was there before", async () => {
+  const folder = temporaryFolder();
+  writeFileSync(join(folder, "ca.key.new"), "", { mode: 0o644 });
+  await makeCertificates(folder, ["web"], { days: 1 }, nowMs);
+  expect(statSync(join(folder, "ca.key")).mode & 0o077).toBe(0);
 });
