@@ -3,7 +3,7 @@
  * The entry point of the sidecar. It starts the sidecar, and shuts it down on a signal or when the
  * parent process ends.
  *
- *     node sidecar/main.js --config FILE [--parent-pipe FD] [--log-level LEVEL]
+ *     node sidecar/main.js --config FILE [--parent-pipe FD] [--redis-port-fd FD] [--log-level LEVEL]
  *     node sidecar/main.js --control HOST:PORT --token-file FILE --trust-bundle-pem TEXT
  *       --state-folder DIR --pod-ip IP[,IP] [the options of `arguments.ts`]
  */
@@ -46,7 +46,8 @@ function endWithParent(fd: number, sidecar: Sidecar, logger: RootLogger): void {
 
 async function start(args: Arguments, logger: RootLogger, memory: MemoryAlarm): Promise<Sidecar> {
   if (args.source === "file") {
-    return startFromFile(args.configFile, logger, memory);
+    const { configFile, redisDescriptor } = args;
+    return startFromFile(configFile, { logger, memory, redisDescriptor });
   }
   // Imported lazily, so that a sidecar without an operator does not load the control client.
   const { startFromOperator } = await import("./process/operator-source.ts");

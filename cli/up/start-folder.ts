@@ -7,7 +7,8 @@
  * - Claim the project's state folder (`state-folder.ts`). If another `up` runs there, refuse. If
  *   one was killed, clean up its processes (`leftovers.ts`).
  * - Plan the ports, commands and paths of all replicas (`run-plan.ts`), of relief nodes if a
- *   tier shares its sessions, and of the nodes of Demands with `queue.dedicated`.
+ *   tier shares its sessions, and of the nodes of Demands with `queue.dedicated`. `up` holds
+ *   the Redis ports until the end (`port-plan.ts`).
  * - Create a CA for this run. Write a certificate and a configuration (`node-config.ts`) for each
  *   sidecar.
  * - Start all sidecars and wait for their ready files, and then for the relief nodes to be ready.
@@ -42,7 +43,7 @@ import { loadFolder, needsRelief, outlivesRun } from "./load/load-folder.ts";
 import { LocalError } from "./local-error.ts";
 import type { Output } from "./output.ts";
 import { makePrivateFolder } from "./state/private-folder.ts";
-import { isPortFree, planPorts, planRedisPorts } from "./supervise/port-plan.ts";
+import { HeldPorts, isPortFree, planPorts, planRedisPorts } from "./supervise/port-plan.ts";
 import { Replica, type ReplicaPlan } from "./supervise/replica.ts";
 import { awaitReadiness } from "./supervise/sidecar-client.ts";
 import type { CompilerEnvironment } from "./load/proto-files.ts";
@@ -126,6 +127,7 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
     nodePath: process.execPath,
     sidecarCommand: options.sidecarCommand ?? ownSidecarCommand(),
     discovery: await reserveDiscoveryPort(Math.random),
+    heldPorts: new HeldPorts(),
     up: { pid: process.pid, startTime: processStartTime(process.pid) ?? "" },
   };
   const context = { ...planned, memoryFolder: await claimFolders(planned, options.output) };
@@ -135,7 +137,7 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
     running.watch();
     throwIfStopped(options.signal);
     const ports = await planPorts(loaded.apps, isPortFree);
-    const redisPorts = await planRedisPorts(loaded, ports, isPortFree);
+    const redisPorts = await planRedisPorts(loaded, ports, (it) => context.heldPorts.hold(it));
     const plans = [
       ...planReplicas(loaded.apps, ports, context, redisPorts),
       ...planReliefs(needsRelief(loaded) ? options.reliefs : 0, context),

@@ -15,7 +15,11 @@ interface SharedArguments {
 /** The sidecar is configured either by a file or by the operator. */
 export type Arguments = SharedArguments &
   (
-    | { readonly source: "file"; readonly configFile: string }
+    | {
+        readonly source: "file";
+        readonly configFile: string;
+        readonly redisDescriptor: number | undefined;
+      }
     | { readonly source: "control"; readonly options: Omit<OperatorSourceOptions, "failed"> }
   );
 
@@ -24,6 +28,7 @@ const logLevels: readonly LogLevel[] = ["trace", "debug", "info", "warn", "error
 const options = {
   config: { type: "string" },
   "parent-pipe": { type: "string" },
+  "redis-port-fd": { type: "string" },
   "log-level": { type: "string", default: "info" },
   control: { type: "string" },
   "token-file": { type: "string" },
@@ -49,26 +54,31 @@ type Values = ReturnType<typeof parse>["values"];
 /** @throws {TypeError} naming the invalid argument, its value and what is allowed. */
 export function readArguments(args: readonly string[] = process.argv.slice(2)): Arguments {
   const { values } = parse(args);
-  const shared = { parentPipe: pipeOf(values), logLevel: logLevelOf(values) };
+  const shared = { parentPipe: descriptorOf(values, "parent-pipe"), logLevel: logLevelOf(values) };
   const { config, control } = values;
   if ((config === undefined) === (control === undefined)) {
     throw new TypeError("set either --config FILE or --control HOST:PORT");
   }
   return config === undefined
     ? { ...shared, source: "control", options: controlOptions(values) }
-    : { ...shared, source: "file", configFile: config };
+    : {
+        ...shared,
+        source: "file",
+        configFile: config,
+        redisDescriptor: descriptorOf(values, "redis-port-fd"),
+      };
 }
 
 function parse(args: readonly string[]) {
   return parseArgs({ args: [...args], options });
 }
 
-function pipeOf(values: Values): number | undefined {
-  const text = values["parent-pipe"];
+function descriptorOf(values: Values, name: "parent-pipe" | "redis-port-fd"): number | undefined {
+  const text = values[name];
   if (text === undefined) return undefined;
-  const pipe = Number(text);
-  if (Number.isInteger(pipe) && pipe >= 0) return pipe;
-  throw new TypeError("--parent-pipe must be the number of a descriptor");
+  const descriptor = Number(text);
+  if (Number.isInteger(descriptor) && descriptor >= 0) return descriptor;
+  throw new TypeError(`--${name} must be the number of a descriptor`);
 }
 
 function logLevelOf(values: Values): LogLevel {

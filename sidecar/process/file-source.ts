@@ -5,8 +5,7 @@ import {
   NodeConfigSchema,
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
-import { type Logger, realTimers, type RootLogger, type Timers } from "../../runtime/index.ts";
-import type { MemoryAlarm } from "../../runtime/process/memory-alarm.ts";
+import { type Logger, realTimers, type Timers } from "../../runtime/index.ts";
 import { AuthoritySocket } from "./authority-socket.ts";
 import { readNodeConfig, watchNodeConfig } from "./config.ts";
 import { Resources } from "./resources.ts";
@@ -22,8 +21,7 @@ import type { RunningNode } from "../node/index.ts";
  */
 export async function startFromFile(
   configFile: string,
-  logger: RootLogger,
-  memory: MemoryAlarm,
+  options: Pick<SidecarOptions, "logger" | "memory" | "redisDescriptor">,
 ): Promise<Sidecar> {
   const config = readNodeConfig(configFile);
   const watch = (reload: () => void): (() => void) => {
@@ -33,7 +31,7 @@ export async function startFromFile(
     return end;
   };
   const loader = { load: async () => readNodeConfig(configFile), watch };
-  return startFromLoader(config, { logger, memory, loader });
+  return startFromLoader(config, { ...options, loader });
 }
 
 /** Whether the file differs from a configuration, or has become invalid. */
@@ -60,9 +58,8 @@ export interface LoaderOptions extends Omit<SidecarOptions, "readyFile"> {
 
 /** Starts everything that a configuration names. It throws like `startFromFile`. */
 export function startFromLoader(config: NodeConfig, options: LoaderOptions): Promise<Sidecar> {
-  const { ownProgramsOnly, listeners } = config;
   return Sidecar.start(
-    { ...options, ownProgramsOnly, readyFile: listeners?.readyFile ?? "" },
+    { ...options, readyFile: config.listeners?.readyFile ?? "" },
     (sidecar) => new FileSource(sidecar, config, options),
   );
 }

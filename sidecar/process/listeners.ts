@@ -1,4 +1,9 @@
-/** The HTTP listeners of a sidecar: what each serves, where it is bound, and how it is closed. */
+/** The listeners of a sidecar: what each serves, where it is bound, and how it is closed. */
+import { once } from "node:events";
+import type { Server, Socket } from "node:net";
+import { errorMessage } from "../../runtime/error-message.ts";
+import { ApiError } from "../http/problems/api-error.ts";
+import { apiLimits } from "../http/limits.ts";
 import { OpsServer } from "./ops-server.ts";
 import { OpsTokens } from "./ops-tokens.ts";
 import type { ApiMetrics } from "../http/metrics.ts";
@@ -31,6 +36,8 @@ export interface ListenerComponents {
   readonly health: Health;
   /** Closes the listeners in the reverse order of opening. */
   readonly shutdown: Shutdown;
+  /** The programs of a pod have other users than its sidecar, but its group. @default false */
+  readonly isInPod?: boolean;
 }
 
 /** The time for each listener to close. With the drain, a local shutdown stays below 10 s. */
@@ -85,7 +92,7 @@ export class Listeners {
   /** @throws {ApiError} `LISTEN_FAILED`. */
   async openApp(socketPath: string): Promise<void> {
     const app = await AppServer.create(this.#appComponents());
-    await app.listen(socketPath);
+    await app.listen(socketPath, this.#components.isInPod === true ? 0o660 : 0o600);
     this.#onShutdown("app listener", () => app.close(listenerCloseTimeoutMs / 2));
   }
 
@@ -100,6 +107,30 @@ export class Listeners {
     const bound = await app.listenOnPort(address);
     this.#onShutdown("app port", () => app.close(listenerCloseTimeoutMs / 2));
     return bound;
+  }
+
+  /**
+   * Keeps the Redis port until the shutdown, so that no other user can take it between two Redis
+   * listeners. While none serves it, connections are closed.
+   * @param descriptor The port's listening socket, if the parent process has passed it.
+   * @throws {ApiError} `LISTEN_FAILED`.
+   */
+  async holdRedisPort(server: Server, port: number, descriptor?: number): Promise<void> {
+    server.on("connection", (socket: Socket) => {
+      if (server.listenerCount("connection") === 1) socket.destroy();
+    });
+    const address = descriptor === undefined ? { host: "127.0.0.1", port } : { fd: descriptor };
+    try {
+      await once(server.listen(address, apiLimits.waitingConnections), "listening");
+    } catch (cause) {
+      const message =
+        `cannot open the Redis port ${port} (${errorMessage(cause)}). Whoever has it gets the ` +
+        "sessions of programs that connect there. Stop that program, or write another " +
+        "redis.port. With 0 there is only the unix socket";
+      throw new ApiError("LISTEN_FAILED", message, { cause });
+    }
+    server.on("error", (err) => this.#components.logger.warn({ err }, "the Redis port has failed"));
+    this.#onShutdown("Redis port", async () => void server.close());
   }
 
   #opsServer(): OpsServer {

@@ -25,6 +25,7 @@ import {
   type StartNodeComponents,
 } from "../node/index.ts";
 import type { NodeService } from "../node/ports.ts";
+import { createRedisServer } from "../sessions/api/redis/listener.ts";
 import type { RedisAddressOf } from "../sessions/tier-state.ts";
 import { Deliveries } from "../work/api/push/deliveries.ts";
 import { isAcceptedByOwnUser } from "../work/api/push/own-listener.ts";
@@ -46,9 +47,12 @@ export interface SidecarOptions {
   readonly memory?: MemoryAlarm | undefined;
   /** The file that `writeReadyFile` writes, or "" for none. */
   readonly readyFile: string;
-  /** Pushes items only to ports that this process's user listens on. @default false */
-  readonly ownProgramsOnly?: boolean;
-  /** Whether its loopback is that of a pod, whose containers it trusts. @default false */
+  /** The listening socket of the Redis port, if the parent holds it. @default it binds the port */
+  readonly redisDescriptor?: number | undefined;
+  /**
+   * Whether its loopback is that of a pod, whose containers it trusts. Otherwise its sockets, its
+   * Redis port and its pushed items are only for this process's user. @default false
+   */
   readonly isInPod?: boolean;
   /** Whether it runs inside a user's program, whose process it must not measure. @default false */
   readonly isEmbedded?: boolean;
@@ -91,6 +95,7 @@ export class Sidecar {
     const node = nodeProxy(() => this.#node?.service ?? unconfigured);
     const logger = options.logger.forComponent("sidecar:api");
     const apiHandles = metrics.register(apiMetrics);
+    const isInPod = options.isInPod === true;
     this.#deliveries = new Deliveries({
       node,
       logger,
@@ -98,7 +103,7 @@ export class Sidecar {
       timers: realTimers,
       wallClock: realWallClock,
       random: realRandom,
-      ...(options.ownProgramsOnly === true && { isTrusted: isAcceptedByOwnUser }),
+      ...(!isInPod && process.platform === "linux" && { isTrusted: isAcceptedByOwnUser }),
     });
     this.listeners = new Listeners({
       node,
@@ -107,6 +112,7 @@ export class Sidecar {
       metrics,
       health,
       shutdown: this.shutdown,
+      isInPod,
     });
     this.#source = createSource(this);
   }
@@ -155,13 +161,18 @@ export class Sidecar {
     const { metrics, health } = this;
     const socketPath = config.listeners?.redisSocket ?? "";
     const isSameUserOnly = this.#options.isInPod !== true;
-    const redisAddressOf: RedisAddressOf = ({ settings: { redis } }) =>
-      redis === undefined || socketPath === ""
-        ? undefined
-        : { socketPath, port: redis.port, isSameUserOnly };
+    // Outside a pod the port is held from the start, though its listener may wait for the ring.
+    const heldPort = isSameUserOnly && socketPath !== "" ? redisPortOf(resources) : 0;
+    const held = heldPort === 0 ? undefined : createRedisServer();
+    const redisAddressOf: RedisAddressOf = ({ settings: { redis } }) => {
+      if (redis === undefined || socketPath === "") return undefined;
+      const { port } = redis;
+      return { socketPath, port, isSameUserOnly, server: port === heldPort ? held : undefined };
+    };
     const components = { ...extras, logger, metrics, health, memory, redisAddressOf };
     const node = await startNode(config, resources, components);
     this.#node = node;
+    if (held) await this.listeners.holdRedisPort(held, heldPort, this.#options.redisDescriptor);
     const { host, port } = node.peerAddress;
     this.addAddresses({ peer: { host, port } });
     onStarted?.(node);
@@ -202,6 +213,12 @@ export class Sidecar {
     this.#options.onStopped?.();
     return isClean;
   }
+}
+
+/** The Redis port of the tier whose front a node is, or 0. */
+function redisPortOf({ tiers }: NodeResources): number {
+  const tier = tiers.find(({ settings, ring }) => settings.redis && ring?.part.front !== false);
+  return tier?.settings.redis?.port ?? 0;
 }
 
 /** A proxy that forwards every call to whichever node `current` returns at that time. */

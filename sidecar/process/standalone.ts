@@ -4,6 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 import {
+  chmodSync,
   closeSync,
   existsSync,
   lstatSync,
@@ -13,7 +14,6 @@ import {
   readFileSync,
   realpathSync,
   rmSync,
-  statSync,
   symlinkSync,
   unlinkSync,
   writeFileSync,
@@ -30,7 +30,7 @@ import { parseEndpoint } from "../../runtime/endpoint.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { NodeError } from "../../runtime/node-error.ts";
 import { identityInPem, type PemIdentity } from "../../runtime/identity/pem-identity.ts";
-import { whyNotPrivate } from "../../runtime/process/private-folder.ts";
+import { whyNotPrivate, whyOthersCanChange } from "../../runtime/process/private-folder.ts";
 import { certificateNameOf, isOfService } from "../../runtime/pure/node-id.ts";
 import { standaloneSockets } from "../../runtime/standalone-sockets.ts";
 import { tryLockFile } from "../sessions/shm/index.ts";
@@ -108,9 +108,10 @@ function inFolder<T>(folder: string, act: () => T): T {
 function lockFolder(folder: string): number | undefined {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   // Another user who can write here could replace the sockets, or plant symbolic links.
-  const [link, real] = [lstatSync(folder), statSync(folder)];
-  const isOwn = real.uid === process.getuid?.() && [0, real.uid].includes(link.uid);
-  if (!isOwn || (real.mode & 0o022) !== 0) throw new Error("other users can change it");
+  const why = whyOthersCanChange(folder);
+  if (why !== undefined) throw new Error(why);
+  // A new socket has the mode of the umask for a moment, so its own mode is not enough.
+  chmodSync(folder, 0o700);
   const descriptor = openSync(join(folder, "lock"), "a", 0o600);
   if (tryLockFile(descriptor)) return descriptor;
   closeSync(descriptor);

@@ -1,3 +1,4 @@
+import type { Server } from "node:net";
 import type { SessionTierSettings } from "../../resources/settings/index.ts";
 import type { NodeFilter } from "../peers/named-channels.ts";
 import type { Epoch } from "./ring/index.ts";
@@ -84,6 +85,8 @@ export interface RedisAddress {
   readonly port: number;
   /** Outside a pod, other users of the host must not get in. */
   readonly isSameUserOnly: boolean;
+  /** A server on `port` that outlives the listener. @default the listener binds the port */
+  readonly server?: Server | undefined;
 }
 
 /** Gives undefined if the tier has no `redis`, or if this node does not serve that protocol. */

@@ -1,5 +1,7 @@
 /** What the console's routes, `spillway items` and `spillway explain` say about real sidecars. */
+import { existsSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { isPortFree } from "../../cli/up/supervise/port-plan.ts";
 import type { ItemFilter, ItemRow } from "../../cli/console/api.ts";
 import type { ConsoleClient } from "../support/console-client.ts";
 import { type ConsoleFolder, startConsoleFolder } from "../support/console-folder.ts";
@@ -187,6 +189,16 @@ test("sessions are listed and revoked by tag or query, without exposing ids or v
   expect(await client.change("end-sessions", { ...byQuery, handle: second })).toEqual(one);
   expect(await client.change("end-sessions", byTag)).toEqual(one);
   expect((await client.read("sessions", byQuery)).total).toBe(0);
+});
+
+test("nobody can take the Redis port while its sidecar restarts", async () => {
+  const pid = up.sidecar("web-0").pid ?? NaN;
+  process.kill(pid, "SIGKILL");
+  await eventually(() => !existsSync(`/proc/${pid}`));
+  expect(await isPortFree(redisPort)).toBe(false);
+  const redis = await RespClient.open(redisPort);
+  expect(await redis.send("PING")).toBe("+PONG\r\n");
+  redis.close();
 });
 
 test("pagination neither skips nor repeats items when a queue gets another primary", async () => {

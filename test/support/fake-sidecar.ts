@@ -17,6 +17,7 @@ const { values } = parseArgs({
   options: {
     config: { type: "string", default: "" },
     "parent-pipe": { type: "string" },
+    "redis-port-fd": { type: "string" },
     "end-at-once": { type: "boolean", default: false },
   },
 });

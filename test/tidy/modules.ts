@@ -304,7 +304,7 @@ export const modules: readonly Module[] = [
   ioModule(
     "runtime",
     ["runtime/pure"],
-    ["croner", "pino", "prom-client", "@peculiar/x509", "reflect-metadata"],
+    ["croner", "koffi", "pino", "prom-client", "@peculiar/x509", "reflect-metadata"],
   ),
   // For programs that should not load zod.
   pureModule("resources/settings", ["runtime/pure"]),

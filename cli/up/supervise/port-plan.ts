@@ -1,5 +1,7 @@
 /** Assigns ports to replicas before anything is started. */
+import { closeSync } from "node:fs";
 import { createServer } from "node:net";
+import { holdPort } from "../../../runtime/loopback-sockets.ts";
 import type { LocatedApp } from "../load/apps-file.ts";
 import type { LoadedFolder } from "../load/load-folder.ts";
 import { redisTiersOf } from "../load/redis-tiers.ts";
@@ -20,6 +22,31 @@ async function canListen(host: string, port: number): Promise<boolean> {
     });
     server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(true)));
   });
+}
+
+/**
+ * The Redis ports of a run. `up` listens on each until the run ends, and each start of a sidecar
+ * inherits the socket. Another user who took the port in between would be the program's Redis.
+ */
+export class HeldPorts {
+  readonly #descriptors = new Map<number, number>();
+
+  /** @returns false if the port is in use. Outside Linux it is only checked. */
+  async hold(port: number): Promise<boolean> {
+    if (process.platform !== "linux") return isPortFree(port);
+    const descriptor = await holdPort(port);
+    if (descriptor !== undefined) this.#descriptors.set(port, descriptor);
+    return descriptor !== undefined;
+  }
+
+  descriptorOf(port: number): number | undefined {
+    return this.#descriptors.get(port);
+  }
+
+  close(): void {
+    for (const descriptor of this.#descriptors.values()) closeSync(descriptor);
+    this.#descriptors.clear();
+  }
 }
 
 /**

@@ -10,6 +10,7 @@ import type { LoadedManifests } from "../load/load-folder.ts";
 import { LocalError } from "../local-error.ts";
 import { fieldProblem } from "../load/located-document.ts";
 import type { ReplicaPaths } from "./node-config.ts";
+import type { HeldPorts } from "./port-plan.ts";
 import type { ReplicaPlan } from "./replica.ts";
 import type { ProcessIdentity, RunRecord } from "../state/run-record.ts";
 import { replicaPaths, type RunFolders } from "../state/state-folder.ts";
@@ -22,6 +23,7 @@ export interface RunContext extends RunFolders {
   /** The random seed from which session keys are derived. */
   readonly sessionSeed: string;
   readonly discovery: DiscoveryPort;
+  readonly heldPorts: HeldPorts;
   /** This process. */
   readonly up: ProcessIdentity;
   /** The PATH and HOME of `up` itself. */
@@ -113,10 +115,17 @@ function planNode(
   };
 }
 
-function sidecarProcess({ configFile }: ReplicaPaths, context: RunContext): ProcessPlan {
+function sidecarProcess(
+  { configFile }: ReplicaPaths,
+  context: RunContext,
+  redisPort = 0,
+): ProcessPlan {
+  const descriptor = context.heldPorts.descriptorOf(redisPort);
+  const redis = descriptor === undefined ? [] : ["--redis-port-fd", "3"];
   return {
     // Standard input is the pipe from `up`. See `replica.ts`.
-    command: [...context.sidecarCommand, "--config", configFile, "--parent-pipe", "0"],
+    command: [...context.sidecarCommand, "--config", configFile, "--parent-pipe", "0", ...redis],
+    descriptor,
     folder: context.stateFolder,
     environment: {
       PATH: programPath(context),
@@ -168,7 +177,7 @@ function planReplica(
       holdsPipe: false,
       restart: app.restart,
     },
-    sidecarProcess: sidecarProcess(paths, context),
+    sidecarProcess: sidecarProcess(paths, context, redisPort),
   };
 }
 

@@ -27,6 +27,8 @@ export interface ProcessPlan {
   readonly environment: Readonly<Record<string, string>>;
   /** Keeps a pipe to the child's standard input open. It closes when `up` exits. */
   readonly holdsPipe: boolean;
+  /** A descriptor of `up` that the child gets as its descriptor 3. @default none */
+  readonly descriptor?: number | undefined;
   readonly restart: Restart;
 }
 
@@ -130,7 +132,7 @@ export class SupervisedProcess {
       cwd: this.#plan.folder,
       env: { ...this.#plan.environment },
       detached: true,
-      stdio: [this.#plan.holdsPipe ? "pipe" : "ignore", "pipe", "pipe"],
+      stdio: [this.#plan.holdsPipe ? "pipe" : "ignore", "pipe", "pipe", this.#plan.descriptor],
     });
     const startTime = child.pid === undefined ? undefined : processStartTime(child.pid);
     const { pid } = child;

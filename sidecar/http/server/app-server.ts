@@ -73,11 +73,12 @@ export class AppServer {
   }
 
   /**
-   * Listens on a unix socket that its owner and group may open.
+   * Listens on a unix socket.
+   * @param mode @default its owner and group may open it
    * @throws {ApiError} `LISTEN_FAILED`, with the path and the cause.
    */
-  listen(socketPath: string): Promise<void> {
-    return listenOnSocket(this.app, socketPath, 0o660, this.#components.timers);
+  listen(socketPath: string, mode: 0o600 | 0o660 = 0o660): Promise<void> {
+    return listenOnSocket(this.app, socketPath, mode, this.#components.timers);
   }
 
   /**

@@ -33,6 +33,14 @@ test("a client of the same user is recognized on an IPv6 socket, as Java uses", 
   expect(await isFromSameUser(socket)).toBe(true);
 });
 
+test("a client that has closed its socket is not recognized, not even by root", async () => {
+  let client: Socket | undefined;
+  const socket = await accepted((port) => (client = connect(port, "127.0.0.1")));
+  const { remoteAddress, remotePort, localPort } = socket;
+  client?.destroy();
+  expect(await isFromSameUser({ remoteAddress, remotePort, localPort })).toBe(false);
+});
+
 skipUnless(isRoot(), "needs root: it runs a program as another user")(
   "a client of another user",
   () => {

@@ -55,6 +55,13 @@ const remedies = {
   port: "Stop the program that uses it, or create the SessionTier with another redis.port",
 } as const;
 
+/** Creates a server whose connections a `RedisListener` can serve. */
+export function createRedisServer(): Server {
+  const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true });
+  server.maxConnections = limits.connections;
+  return server;
+}
+
 /** The listener of one tier. */
 export class RedisListener {
   readonly refusals: Refusals;
@@ -82,6 +89,8 @@ export class RedisListener {
     onBug: (error) => this.#warn("a Redis command failed unexpectedly", { at: framesOf(error) }),
   };
   readonly #problems = new Map<string, string | undefined>();
+  /** Stops serving the server of its address. */
+  readonly #release: (() => void) | undefined;
   #heldBytes = 0;
   #lastClient = 0;
   #isClosed = false;
@@ -100,6 +109,7 @@ export class RedisListener {
     const onDropped = (command: string): void => this.refusals.add(command, "barred");
     this.#keyspace = new Keyspace(tier, { ...components, onDropped });
     const { socketPath, port, isSameUserOnly } = address;
+    this.#release = address.server && this.#serve(address.server, isSameUserOnly);
     const onSocket = async (server: Server, path: string): Promise<void> => {
       await freeSocketPath(path);
       await once(server.listen({ path, backlog: limits.connections }), "listening");
@@ -108,7 +118,7 @@ export class RedisListener {
     const onPort = (server: Server) => once(server.listen(port, "127.0.0.1"), "listening");
     this.opened = Promise.all([
       this.#listen("socket", false, (it) => onSocket(it, socketPath)),
-      port === 0 || this.#listen("port", isSameUserOnly, onPort),
+      port === 0 || address.server !== undefined || this.#listen("port", isSameUserOnly, onPort),
     ]);
   }
 
@@ -119,6 +129,7 @@ export class RedisListener {
 
   close(): void {
     this.#isClosed = true;
+    this.#release?.();
     for (const server of this.#servers) server.close();
     for (const connection of this.#connections) connection.destroy();
     for (const what of ["socket", "port"]) this.#setProblem(what, undefined);
@@ -129,10 +140,8 @@ export class RedisListener {
     checksUser: boolean,
     bind: (server: Server) => Promise<unknown>,
   ): Promise<void> {
-    const options = { allowHalfOpen: true, pauseOnConnect: true, noDelay: true };
-    const server = createServer(options, (socket) => void this.#accept(socket, checksUser));
-    server.maxConnections = limits.connections;
-    server.on("drop", () => this.#warn("a Redis connection was refused: there are too many", {}));
+    const server = createRedisServer();
+    this.#serve(server, checksUser);
     server.on("error", (err) => this.#warn(`the Redis listener's ${what} has failed`, { err }));
     const problem = await bind(server).then(() => undefined, errorMessage);
     if (this.#isClosed || problem !== undefined) server.close();
@@ -146,6 +155,14 @@ export class RedisListener {
     });
   }
 
+  /** @returns a function that stops serving. */
+  #serve(server: Server, checksUser: boolean): () => void {
+    const accept = (socket: Socket): void => void this.#accept(socket, checksUser);
+    const warn = (): void => this.#warn("a Redis connection was refused: there are too many", {});
+    server.on("connection", accept).on("drop", warn);
+    return () => void server.off("connection", accept).off("drop", warn);
+  }
+
   #setProblem(what: string, problem: string | undefined): void {
     this.#problems.set(what, problem);
     this.#components.health.set(`Redis ${what} of ${this.#name}`, problem);
@@ -155,7 +172,8 @@ export class RedisListener {
     // An error has already destroyed the socket.
     socket.on("error", () => undefined);
     const isAllowed = !checksUser || (await isFromSameUser(socket));
-    if (!isAllowed) this.#warn("a Redis connection of another user was refused", {});
+    if (!isAllowed)
+      this.#warn("a Redis connection was refused: no process of this user has it open", {});
     if (!isAllowed || this.#isClosed || socket.destroyed) {
       socket.destroy();
       return;

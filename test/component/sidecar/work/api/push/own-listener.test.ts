@@ -1,13 +1,17 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { closeSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { holdPort } from "../../../../../../runtime/loopback-sockets.ts";
 import { isAcceptedByOwnUser } from "../../../../../../sidecar/work/api/push/own-listener.ts";
 import { reservePort } from "../../../../../support/ports.ts";
 import { isRoot, skipUnless } from "../../../../../support/skip-unless.ts";
 
 async function isOwn(port: number): Promise<boolean> {
   const socket = connect({ host: "127.0.0.1", port });
+  // A program that is killed before it accepts resets the connection.
+  socket.on("error", () => undefined);
   onTestFinished(() => void socket.destroy());
   await once(socket, "connect");
   return isAcceptedByOwnUser(socket);
@@ -22,15 +26,12 @@ test("a listener of the same user is trusted, on an IPv4 or IPv6 address", async
   }
 });
 
-test("a listener's owner is looked up once and cached while it listens", async () => {
+test("a connection that is not accepted yet is trusted if its listener is", async () => {
   const port = await reservePort();
-  const server = createServer().listen(port, "127.0.0.1");
-  await once(server, "listening");
+  const descriptor = await holdPort(port);
+  onTestFinished(() => closeSync(descriptor ?? NaN));
   expect(await isOwn(port)).toBe(true);
-  const unlisted = { remotePort: port, localPort: 1 };
-  expect(await isAcceptedByOwnUser(unlisted)).toBe(true);
-  server.close();
-  expect(await isAcceptedByOwnUser(unlisted)).toBe(false);
+  expect(await isAcceptedByOwnUser({ remotePort: port, localPort: 1 })).toBe(false);
 });
 
 /** A program that listens on a port, or on any when that is 0. */
