@@ -17,8 +17,8 @@ spec:
     - Ingress
     - Egress
   ingress:
-    # From everywhere: sidecars may be on their host's network. The control stream speaks TLS and
-    # asks for a pod's token.
+    # From everywhere: discovery agents are on their host's network. The control stream speaks TLS
+    # and asks for a pod's token.
     - ports:
         - port: {{ $ports.control }}
           protocol: TCP
