@@ -3,7 +3,8 @@
  * The entry point of the sidecar. It starts the sidecar, and shuts it down on a signal or when the
  * parent process ends.
  *
- *     node sidecar/main.js --config FILE [--parent-pipe FD] [--redis-port-fd FD] [--log-level LEVEL]
+ *     node sidecar/main.js --config FILE [--parent-pipe FD] [--redis-port-fd FD]
+ *       [--log-level LEVEL]
  *     node sidecar/main.js --control HOST:PORT --token-file FILE --trust-bundle-pem TEXT
  *       --state-folder DIR --pod-ip IP[,IP] [the options of `arguments.ts`]
  */

@@ -1,3 +1,4 @@
+import { CodedError } from "../../../runtime/pure/coded-error.ts";
 import type { Refusal } from "../../refusals/refusal.ts";
 
 /**
@@ -6,15 +7,13 @@ import type { Refusal } from "../../refusals/refusal.ts";
 export type ApiErrorCode = "REFUSED" | "LISTEN_FAILED";
 
 /** The error class of the HTTP module. */
-export class ApiError extends Error {
+export class ApiError extends CodedError<ApiErrorCode> {
   override readonly name = "ApiError";
-  readonly code: ApiErrorCode;
   /** With `REFUSED`: the response for the client. */
   readonly refusal: Refusal | undefined;
 
   constructor(code: ApiErrorCode, message: string, options?: ErrorOptions & { refusal?: Refusal }) {
-    super(message, options);
-    this.code = code;
+    super(code, message, options);
     this.refusal = options?.refusal;
   }
 }

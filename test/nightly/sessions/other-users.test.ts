@@ -42,7 +42,7 @@ test("a node holds its Redis port while it waits for the ring, and serves it the
   });
 });
 
-test("a node's folder and sockets are closed to its group, also if the folder existed", async () => {
+test("a node's folder and sockets are closed to its group, even in an open folder", async () => {
   const nodes = await withSidecar();
   mkdirSync(nodes.path("front"));
   chmodSync(nodes.path("front"), 0o755);

@@ -1,4 +1,6 @@
+import { execFile } from "node:child_process";
 import { statSync } from "node:fs";
+import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { createProgramBudget } from "../../../../sidecar/http/server/program-budget.ts";
 import { OpsServer } from "../../../../sidecar/process/ops-server.ts";
@@ -119,14 +121,15 @@ describe("the ops listener", () => {
     expect([body.includes("BAD"), body.includes(ticket)]).toEqual([true, false]);
   });
 
-  test("on a port, refuses a POST that a program was tricked into", async () => {
+  test("on a port, refuses a POST that a program was tricked into, but not preStop", async () => {
     const { node, server, call } = opsServer();
-    await server.listen({ host: "127.0.0.1", port: 0 });
+    const { port } = await server.listen({ host: "127.0.0.1", port: 0 });
     for (const path of ["/v1/drain", "/v1/demands/pictures/redrive"]) {
       expect((await call(path, {}, "POST", {})).json()).toMatchObject({ code: "FORBIDDEN" });
     }
     expect(node.drains).toBe(0);
-    expect((await call("/v1/drain", { "spillway-ops": "1" }, "POST")).statusCode).toBe(200);
+    await promisify(execFile)(process.execPath, ["sidecar/pre-stop.ts", `--ops-port=${port}`]);
+    expect(node.drains).toBe(1);
   });
 
   test("restricts its unix socket to the owner of the process", async () => {
