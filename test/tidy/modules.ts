@@ -213,6 +213,7 @@ const sidecarModules: readonly Module[] = [
       "sidecar/node",
       "sidecar/control",
       "sidecar/refusals",
+      "sidecar/reports",
       "sidecar/terms",
     ],
     ["@bufbuild/protobuf", "fastify", "koffi", "yaml"],
