@@ -315,7 +315,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}messages.ts`,
     from: "call.operations.every(isRead)",
     to: "true",
-    firstSeed: 6_011,
+    firstSeed: 6_012,
   },
   {
     name: "shorter-ttl-keeps-the-version",
@@ -323,7 +323,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}next-record.ts`,
     from: "expiresAtMs > found.expiresAtMs ?",
     to: "true ?",
-    firstSeed: 6_035,
+    firstSeed: 6_063,
   },
   {
     name: "background-touch-extends-a-ttl",
@@ -331,7 +331,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}plan-call.ts`,
     from: "call.ifNoTtl === true",
     to: "false",
-    firstSeed: 6_001,
+    firstSeed: 6_006,
   },
   {
     name: "window-not-refilled",

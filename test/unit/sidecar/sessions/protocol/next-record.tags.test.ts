@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeHash } from "../../../../../sidecar/sessions/protocol/hash-value.ts";
-import type { KeyCall } from "../../../../../sidecar/sessions/protocol/messages.ts";
+import type { CallResult, KeyCall } from "../../../../../sidecar/sessions/protocol/messages.ts";
 import type { Operation } from "../../../../../sidecar/sessions/protocol/operations.ts";
 import { planCall } from "../../../../../sidecar/sessions/protocol/plan-call.ts";
 import { type StoredValue, tagAt } from "../../../../../sidecar/sessions/protocol/value-paths.ts";
@@ -25,6 +25,7 @@ const json = (session: object) => Buffer.from(JSON.stringify(session));
 /** One key at its primary, which forgets the record as early as it may. */
 class Key {
   nowMs = 1;
+  term = 1;
   #record: SessionRecord | undefined;
 
   get tags(): string[] {
@@ -39,12 +40,17 @@ class Key {
       this.call({ type: "end", key, revokes: true, ifTagged });
   }
 
-  call(call: KeyCall) {
+  call(call: KeyCall): CallResult {
     const { nowMs } = this;
     if (this.#record && retainedUntilMs(this.#record) < nowMs) this.#record = undefined;
-    const { result, record } = planCall(call, 1, { found: this.#record, nowMs, lifetime, redis });
+    const { result, record } = planCall(call, this.term, {
+      found: this.#record,
+      nowMs,
+      lifetime,
+      redis,
+    });
     if (record !== undefined) this.#record = decodeRecord(encodeRecord(record));
-    return result;
+    return result.type === "moved" ? this.call(call) : result;
   }
 
   apply(...operations: Operation[]) {
@@ -211,6 +217,7 @@ test("whatever a thief does with a key, no write brings back a revoked tag", () 
     },
     thieves.map((name) => (it: Key) => it.revoke(name)),
     fc.boolean().map((revokes) => (it: Key) => it.call({ type: "end", key, revokes })),
+    fc.constant((it: Key) => (it.term += 1)),
     fc.constantFrom(2, 40_000).map((ms) => (it: Key) => (it.nowMs += ms)),
   );
   const acts = fc.array(act, { maxLength: 30, size: "max" });
