@@ -45,7 +45,7 @@ export const problemCodes = [
   "TIER_NOT_SERVING",
   /** The table of a SessionTier is full, so sessions were removed before their end. */
   "SESSIONS_EVICTED",
-  /** The Redis listener has refused commands or dropped writes lately. Libraries often hide that. */
+  /** The Redis listener has refused commands or dropped writes lately. Libraries hide that. */
   "COMMANDS_REFUSED",
   /** Relief pods of a SessionTier share a node, although another node could run one of them. */
   "RELIEF_PODS_SHARE_NODE",

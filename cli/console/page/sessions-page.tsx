@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { ReliefRow, SessionFilter, SessionList, TierRow } from "../api.ts";
-import { ActionButton } from "./actions.tsx";
+import { type Action, ActionButton } from "./actions.tsx";
 import { navigate, takeFields } from "./address.tsx";
 import { change, queryString, useRead } from "./client.ts";
 import { countOf, formatNumber, formatShare } from "./format.ts";
@@ -230,13 +230,6 @@ function Sessions({ filter }: { readonly filter: SessionFilter }) {
     report: (changed: number) => `Ended: ${countOf(changed, "session")}.`,
     onEnd: reading.reload,
   });
-  const endUnlisted = {
-    ...end(0),
-    question: "Revoke this tag?",
-    consequence: "It also covers sessions that a late save or a gateway could bring back.",
-    verb: "Revoke the tag",
-    report: (changed: number) => `The tag is revoked. Ended: ${countOf(changed, "session")}.`,
-  };
   const columns = ({ readAtMs, sessions }: SessionList): readonly Column<Session>[] => {
     const time = (title: string, field: "createdAtMs" | "lastUsedAtMs" | "expiresAtMs") => ({
       title,
@@ -264,15 +257,7 @@ function Sessions({ filter }: { readonly filter: SessionFilter }) {
     <Loaded reading={reading}>
       {(list) =>
         list.total === 0 ? (
-          <>
-            {filter.index === undefined && (
-              <div class="toolbar">
-                <span class="muted">{countOf(0, "session")}</span>
-                <ActionButton action={endUnlisted}>Revoke anyway</ActionButton>
-              </div>
-            )}
-            <Empty title="No session matches">A tag must match exactly.</Empty>
-          </>
+          <NoSessions end={filter.index === undefined ? end(0) : undefined} />
         ) : (
           <>
             <div class="toolbar">
@@ -288,6 +273,28 @@ function Sessions({ filter }: { readonly filter: SessionFilter }) {
         )
       }
     </Loaded>
+  );
+}
+
+/** @param end Absent for a query. A tag is worth revoking even if no list shows a session. */
+function NoSessions({ end }: { readonly end: Action | undefined }) {
+  const action = end && {
+    ...end,
+    question: "Revoke this tag?",
+    consequence: "It also covers sessions that a late save or a gateway could bring back.",
+    verb: "Revoke the tag",
+    report: (changed: number) => `The tag is revoked. Ended: ${countOf(changed, "session")}.`,
+  };
+  return (
+    <>
+      {action !== undefined && (
+        <div class="toolbar">
+          <span class="muted">{countOf(0, "session")}</span>
+          <ActionButton action={action}>Revoke anyway</ActionButton>
+        </div>
+      )}
+      <Empty title="No session matches">A tag must match exactly.</Empty>
+    </>
   );
 }
 
