@@ -77,6 +77,10 @@ COPY --from=build /src/node_modules/@fails-components/webtransport/lib \
 COPY --from=build /src/node_modules/debug /app/node_modules/debug
 COPY --from=build /src/node_modules/ms /app/node_modules/ms
 COPY --from=build /src/node_modules/@koromix /app/node_modules/@koromix
+# The Redis listener loads it at the first script.
+COPY --from=build /src/node_modules/wasmoon-lua5.1/LICENSE /app/node_modules/wasmoon-lua5.1/LICENSE
+COPY --from=build /src/node_modules/wasmoon-lua5.1/dist/liblua5.1.wasm \
+     /app/node_modules/wasmoon-lua5.1/dist/liblua5.1.wasm
 # What keeps sessions for others loads it.
 COPY --from=build /lmdb /app/node_modules
 COPY --from=build /src/dist/bundle/sidecar /app/sidecar

@@ -21,3 +21,10 @@ test("the tag paths in the docs are those that the tested applications use", () 
   const tested = frameworks.flatMap(({ tagPath }) => tagPath ?? []);
   expect(new Set([...rows].map(([, path]) => path))).toEqual(new Set(tested));
 });
+
+test("the versions in the docs are those that the tests install", () => {
+  const files = readFiles(/^\.ci\/install$|^test\/frameworks\/apps\/.*(package\.json|\.txt)$/);
+  const versions = sectionOf("Frameworks").match(/(?<=[|,] )\d+\.\d+\.\d+/g) ?? [];
+  expect(versions.length).toBeGreaterThan(0);
+  expect(versions.filter((it) => !files.some(({ text }) => text.includes(it)))).toEqual([]);
+});

@@ -6,7 +6,7 @@
  * does. Its record still expires after the tier's idle timeout, which each write starts again. So
  * does each read, by a touch that the front sends in the background (front/shared-tier.ts).
  */
-import { compareStamps, type Stamp } from "../../../runtime/pure/stamp.ts";
+import { compareStamps, noStamp, type Stamp } from "../../../runtime/pure/stamp.ts";
 import type { SessionRecord } from "../store/records/index.ts";
 import { decodeHash, encodeHash, latin1Of } from "./hash-value.ts";
 import {
@@ -23,42 +23,40 @@ import {
  * |----------------|-------------------------------------------------------|---------------------|
  * | `read`         | nothing                                               | the value           |
  * | `ttl`          | nothing                                               | ms left, -1 if none |
+ * | `watch`        | may end the change, see below                         | the expiry, or 0    |
  * | `set`          | stores `value` as a string                            | 1                   |
  * | `setHash`      | stores `value` as a hash                              | 1                   |
  * | `expire`       | sets the TTL                                          | 1, or 0 if missing  |
  * | `persist`      | takes the TTL away                                    | 1, or 0 if none     |
  * | `delete`       | deletes the key                                       | 1, or 0 if missing  |
  * | `increment`    | adds the decimal number in `value`                    | the new value       |
+ * | `addToField`   | the same for the field that `operand` names           | the new value       |
  * | `setFields`    | stores the fields of the hash in `value`              | how many are new    |
  * | `deleteFields` | deletes the fields that the hash in `value` has       | how many were there |
+ *
+ * A `watch` with `ifVersion` ends the change unless the key still has that version (`noStamp` if it
+ * is missing), and the expiry in `operand`, in decimal. A longer TTL keeps the version, so both are
+ * needed. The expiry is by the relief pods' clock, and a front only sends it back.
  */
 export const operationTypes = [
   "read",
   "ttl",
+  "watch",
   "set",
   "setHash",
   "expire",
   "persist",
   "delete",
   "increment",
+  "addToField",
   "setFields",
   "deleteFields",
 ] as const;
 
 /**
- * `equal` and `startsWith` compare a string with `operand`, and a missing key meets the latter.
  * `later` and `sooner` compare `ttlMs` with the key's TTL, which counts as endless if it has none.
  */
-export const conditions = [
-  "missing",
-  "present",
-  "equal",
-  "startsWith",
-  "hasTtl",
-  "hasNoTtl",
-  "later",
-  "sooner",
-] as const;
+export const conditions = ["missing", "present", "hasTtl", "hasNoTtl", "later", "sooner"] as const;
 
 export type Condition = (typeof conditions)[number];
 
@@ -83,7 +81,7 @@ export interface Operation {
 }
 
 /** Why an operation has done nothing. */
-export const failures = ["wrongType", "notInteger", "overflow"] as const;
+export const failures = ["wrongType", "notInteger", "notIntegerField", "overflow"] as const;
 
 /** The value of a key. */
 export interface KeyValue {
@@ -124,6 +122,12 @@ export function applyChange(change: Change, context: RecordContext) {
   let outcomeBytes = 0;
   let isDropped: true | undefined;
   for (const operation of change.operations) {
+    if (operation.type === "watch") {
+      const { expiry, hasChanged } = watch(operation, found, context.nowMs);
+      outcomes.push(expiry);
+      if (hasChanged) break;
+      continue;
+    }
     const step = apply(operation, change.prefixes, { ...context, found });
     const { outcome, record = found } = step;
     isDropped ??= step.isDropped;
@@ -140,7 +144,7 @@ export function applyChange(change: Change, context: RecordContext) {
 
 /** Whether an operation never changes its key. */
 export function isRead({ type }: Operation): boolean {
-  return type === "read" || type === "ttl";
+  return type === "read" || type === "ttl" || type === "watch";
 }
 
 /** The size of the operations' values and operands. */
@@ -160,12 +164,26 @@ export function parseInteger(bytes: Uint8Array): bigint | undefined {
   return BigInt.asIntN(64, integer) === integer ? integer : undefined;
 }
 
+function watch(
+  { ifVersion, operand = noBytes }: Operation,
+  found: SessionRecord | undefined,
+  nowMs: number,
+) {
+  const live = isAlive(found, nowMs) ? found : undefined;
+  // No client can see the expiry of a key without a TTL, which reads move.
+  const expiry = live?.ownTtlMs === undefined ? 0 : live.expiresAtMs;
+  const hasChanged =
+    ifVersion !== undefined &&
+    (compareStamps(live?.version ?? noStamp, ifVersion) !== 0 || latin1Of(operand) !== `${expiry}`);
+  return { expiry, hasChanged };
+}
+
 function apply(operation: Operation, prefixes: readonly string[], context: RecordContext): Step {
   const { found, nowMs } = context;
   const { returnsString = false, conditions: wanted = [], ifVersion, type } = operation;
   const before = isAlive(found, nowMs) ? found : undefined;
-  const needsString = returnsString || type === "increment" || operation.operand !== undefined;
-  const needsHash = type === "setFields" || type === "deleteFields";
+  const needsString = returnsString || type === "increment";
+  const needsHash = type === "setFields" || type === "deleteFields" || type === "addToField";
   if (before !== undefined && (before.isHash === true ? needsString : needsHash)) {
     return { outcome: "wrongType" };
   }
@@ -190,19 +208,16 @@ function apply(operation: Operation, prefixes: readonly string[], context: Recor
 
 function isMet(
   condition: Condition,
-  { operand = noBytes, ttlMs = 0 }: Operation,
+  { ttlMs = 0 }: Operation,
   before: LiveRecord | undefined,
   nowMs: number,
 ): boolean {
-  if (before === undefined) return condition === "missing" || condition === "startsWith";
-  const { value, ownTtlMs, expiresAtMs } = before;
+  if (before === undefined) return condition === "missing";
+  const { ownTtlMs, expiresAtMs } = before;
   const remainingMs = ownTtlMs === undefined ? Infinity : expiresAtMs - nowMs;
-  const startsWith = operand.every((byte, at) => value[at] === byte);
   return {
     missing: false,
     present: true,
-    equal: startsWith && value.length === operand.length,
-    startsWith,
     hasTtl: ownTtlMs !== undefined,
     hasNoTtl: ownTtlMs === undefined,
     later: ttlMs > remainingMs,
@@ -211,7 +226,7 @@ function isMet(
 }
 
 function perform(
-  { type, value = noBytes, ttlMs, keepsTtl }: Operation,
+  { type, value = noBytes, operand = noBytes, ttlMs, keepsTtl }: Operation,
   before: LiveRecord | undefined,
   write: (session: RecordToWrite) => SessionRecord | undefined,
   context: RecordContext,
@@ -219,6 +234,7 @@ function perform(
   const deleted = (): SessionRecord | undefined => before && tombstoneOf(false, context);
   switch (type) {
     case "read":
+    case "watch":
       return { outcome: keyValueOf(before) };
     case "ttl":
       if (before === undefined) return { outcome: undefined };
@@ -238,14 +254,16 @@ function perform(
       if (ttlMs === undefined || ttlMs === 0) return { outcome: 1, record: deleted() };
       return { outcome: 1, record: afterExpire(before, ttlMs, context) };
     case "increment": {
-      const [old, by] = [
-        before === undefined ? 0n : parseInteger(before.value),
-        parseInteger(value),
-      ];
-      if (old === undefined || by === undefined) return { outcome: "notInteger" };
-      if (BigInt.asIntN(64, old + by) !== old + by) return { outcome: "overflow" };
-      const sum = Uint8Array.from(String(old + by), (digit) => digit.charCodeAt(0));
+      const sum = sumOf(before?.value, value);
+      if (typeof sum === "string") return { outcome: sum };
       return { outcome: { value: sum, isHash: false }, record: write({ value: sum, ttl: "keep" }) };
+    }
+    case "addToField": {
+      const [fields, name] = [decodeHash(before?.value ?? noBytes), latin1Of(operand)];
+      const sum = sumOf(fields.get(name), value);
+      if (typeof sum === "string") return { outcome: sum === "overflow" ? sum : "notIntegerField" };
+      const record = write({ value: encodeHash(fields.set(name, sum)), isHash: true, ttl: "keep" });
+      return { outcome: { value: sum, isHash: false }, record };
     }
     case "setFields":
     case "deleteFields": {
@@ -261,6 +279,14 @@ function perform(
       return { outcome, record: write({ value: encodeHash(fields), isHash: true, ttl: "keep" }) };
     }
   }
+}
+
+/** A missing number counts as 0. */
+function sumOf(old: Uint8Array | undefined, more: Uint8Array) {
+  const [first, second] = [old === undefined ? 0n : parseInteger(old), parseInteger(more)];
+  if (first === undefined || second === undefined) return "notInteger";
+  if (BigInt.asIntN(64, first + second) !== first + second) return "overflow";
+  return Uint8Array.from(String(first + second), (digit) => digit.charCodeAt(0));
 }
 
 function keyValueOf(record: LiveRecord | undefined): KeyValue | undefined {

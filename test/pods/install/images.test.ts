@@ -136,7 +136,7 @@ describe("the sidecar image", () => {
       "ordered-binary",
       "weak-lru-cache",
     ];
-    expect(owners).toEqual(new Set([...ofTransport, ...ofLmdb]));
+    expect(owners).toEqual(new Set([...ofTransport, ...ofLmdb, "wasmoon-lua5.1"]));
     // A bundle names the file that each part of it comes from.
     const [bundle = ""] = image("sidecar").layers.slice(-1);
     const code = execFileSync("tar", ["xzOf", bundle, "app/sidecar"], { maxBuffer: 64e6 });

@@ -1,5 +1,5 @@
 /** The Redis listener of two fronts, with three relief pods. The last tests end relief pods. */
-import { execFile } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { readFileSync, statSync } from "node:fs";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -16,12 +16,12 @@ import {
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 import { hasValkey, startValkey } from "../../support/valkey-servers.ts";
-import { RandomCommands, scriptSources } from "./random-commands.ts";
+import { RandomCommands } from "./random-commands.ts";
+import { sampleScripts } from "./sample-scripts.ts";
 import { fuzzScale, testSeed } from "../../support/test-seed.ts";
 
 const ok = "+OK\r\n";
 const nil = "$-1\r\n";
-const releaseLock = "b70c2384248f88e6b75b9f89241a180f856ad852";
 
 let tier: RedisTier;
 beforeAll(async () => {
@@ -43,9 +43,10 @@ const times = <T>(count: number, make: (index: number) => T): T[] =>
 /** Whether two replies differ only as documented, or by the time that has passed. */
 function isSameReply(ours: string, real: string, requests: readonly Request[]): boolean {
   if (ours === real) return true;
-  const names = new Set(requests.map(([name]) => name));
+  const names = new Set(requests.map((it) => (it[0] === "EVAL" ? it[4] : it[0])));
   // Redis adds the place in the script.
-  if (names.has("EVALSHA")) return real.startsWith(`${ours.trim()} script: `);
+  if (real.startsWith(`${ours.trim()}, on @user_script`)) return true;
+  if (real.includes("args calling Redis command from script")) return ours.includes("wrong number");
   const [ourLines, realLines] = [ours.split("\r\n"), real.split("\r\n")];
   const isSameTtl = (line: string, realLine: string, perSecond: number): boolean => {
     const wanted = Number(realLine.slice(1));
@@ -74,15 +75,13 @@ skipUnless(hasValkey(), "needs redis-server and redis-cli")(
       for (const client of pairs.flat()) await client.send("HELLO", protocol);
       const random = new SeededRandom(testSeed + protocol - 1);
       const commands = new RandomCommands(random, `resp${protocol}:`);
-      const forRedis = ([name = "", digest = "", ...rest]: Request): Request | undefined =>
-        name === "EVALSHA" ? ["EVAL", scriptSources[digest] ?? "", ...rest] : undefined;
       for (let round = 0; round < 200 * fuzzScale; round += 1) {
         const groups = times(random.integer(1, 12), () => commands.next());
         const requests = groups.flat();
         const [ourClient, realClient] = random.pick(pairs);
         const [ours, real] = await Promise.all([
           ourClient.pipeline(requests),
-          realClient.pipeline(requests.map((it) => forRedis(it) ?? it)),
+          realClient.pipeline(requests),
         ]);
         const differences = groups
           .flatMap((group) => group.map(() => group))
@@ -95,6 +94,26 @@ skipUnless(hasValkey(), "needs redis-server and redis-cli")(
           .filter((it) => !isSameReply(it.ours, it.real, it.group));
         expect(differences).toEqual([]);
       }
+    });
+
+    test.for([2, 3])("scripts get the same replies in RESP%i", async (protocol) => {
+      const repliesOf = async (client: RespClient) => {
+        await client.send("HELLO", protocol);
+        const replies = await client.pipeline(
+          sampleScripts.map((it) => ["EVAL", it, 1, `script${protocol}`, "\u0000\u00ff", "10"]),
+        );
+        return replies.map((it, index) => [sampleScripts[index], it.replace(/ script: .*/, "")]);
+      };
+      const real = await repliesOf(await open((await startValkey()).port));
+      expect(await repliesOf(await at(0))).toEqual(real);
+    });
+
+    test("redis-cli --pipe works", () => {
+      const input = encodeRequest(["SET", "piped", 1]);
+      const output = execFileSync("redis-cli", ["-s", tier.front(0).socketPath, "--pipe"], {
+        input,
+      });
+      expect(String(output)).toContain("errors: 0, replies: 1");
     });
 
     test("redis-cli and redis-benchmark work", async () => {
@@ -126,11 +145,14 @@ test("of two fronts that race for a lock, exactly one gets it", async () => {
   );
 });
 
-test("a lock opens only after the writes that were sent before its release", async () => {
+test.for([
+  ["DEL", "guard"],
+  ["EVAL", "redis.call('DEL', KEYS[1])", 1, "guard"],
+])("%s opens a lock only after the writes that were sent before it", async (release) => {
   const [writer, reader] = [await at(0), await at(1)];
-  await writer.send("SET", "guard", "token");
+  await writer.send("MSET", "guard", "token", "guarded", 0);
   const writes = times(50, () => ["INCR", "guarded"]);
-  const written = writer.pipeline([...writes, ["EVALSHA", releaseLock, 1, "guard", "token"]]);
+  const written = writer.pipeline([...writes, release]);
   await eventually(async () => (await reader.send("GET", "guard")) === nil, { intervalMs: 0 });
   expect(await reader.send("GET", "guarded")).toBe(bulk("50"));
   await written;
@@ -156,13 +178,11 @@ test("strings of database 0 are the sessions of the SDK, which refuses hashes", 
 
 test("unsupported commands are refused by name, and change nothing", async () => {
   const client = await at(0);
-  const names = "SCAN KEYS FLUSHDB WATCH PERSIST CONFIG SADD LPUSH PSUBSCRIBE SUBSCRIBE JSON.SET";
+  const names = "SCAN KEYS FLUSHDB WATCH CONFIG SADD LPUSH PSUBSCRIBE SUBSCRIBE JSON.SET";
   for (const name of names.split(" ")) {
     expect(await client.send(name, "a")).toMatch(new RegExp(`^-ERR .*${name}.*not support`));
   }
-  const digest = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
-  expect(await client.send("EVAL", "return 1", 0)).toMatch(`-ERR the script ${digest}`);
-  expect(await client.send("EVALSHA", digest, 0)).toMatch(`-NOSCRIPT the script ${digest}`);
+  expect(await client.send("MSETNX", "one", 1, "two", 2)).toMatch(/^-ERR MSETNX/);
   const replies = await client.pipeline([
     ["MULTI"],
     ["SET", "one", 1],
@@ -244,7 +264,7 @@ test("a malformed, endless or oversized request closes only its own connection",
   const smuggled = encodeRequest(["SET", "smuggled", 1]);
   for (const bytes of [
     `POST / HTTP/1.1\r\nHost: localhost\r\n\r\n${smuggled}`,
-    `PING\r\n${smuggled}`,
+    `PING a\r\n${smuggled}`,
     `*1\r\n${smuggled}`,
     `*${"1".repeat(100)}`,
     "*1000000\r\n",

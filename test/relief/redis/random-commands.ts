@@ -5,7 +5,7 @@
 import type { Request } from "../../support/resp-client.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 
-/** What the known scripts do, by their digests. The real server gets this Lua. */
+/** What the lock scripts of the transcripts do, by their digests. */
 export const scriptSources: Readonly<Record<string, string>> = (() => {
   const release =
     "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0";
@@ -93,11 +93,15 @@ export class RandomCommands {
         random.chance(0.5)
           ? ["SETEX", key, this.#time("EX"), value()]
           : ["PSETEX", key, this.#time("PX"), value()],
-      () => [random.pick(["SETNX", "INCRBY", "INCRBY"]), key, value()],
+      () => [random.pick(["SETNX", "MSETNX", "INCRBY", "DECRBY"]), key, value()],
+      () => [random.pick(["PERSIST", "DECR"]), key],
+      () => ["MSET", ...keys().flatMap((it) => [it, value()])],
+      () => ["GETRANGE", key, random.integer(-9, 9), random.integer(-9, 9)],
+      () => ["HINCRBY", key, field(), value()],
       () => [
         "GETEX",
         key,
-        ...random.pick([[], [option, this.#time(option, true)], ["NX"], [option]]),
+        ...random.pick([[], [option, this.#time(option, true)], ["NX"], ["PERSIST"], [option]]),
       ],
       () => [expireCommands[option], key, this.#time(option), ...this.#some(0, 2, expireOption)],
       () => [
@@ -107,23 +111,24 @@ export class RandomCommands {
       ],
       () => ["HSET", key, field(), value(), ...this.#some(0, 1, field)],
       () => [random.pick(["HMGET", "HDEL"]), key, ...this.#some(1, 3, field)],
-      () => ["HGET", key, field()],
+      () => [random.pick(["HGET", "HEXISTS"]), key, field()],
     ])();
     return random.chance(0.03) ? request.slice(0, -1) : request;
   }
 
   #other(key: string): Request {
     const random = this.#random;
-    const digest = random.pick(Object.keys(scriptSources));
+    const source = random.pick(Object.values(scriptSources));
     const value = random.pick(values);
     const token = value === "" ? "token" : value;
     const tokenBytes = random.integer(1, token.length);
-    const script = ["EVALSHA", digest, 1, key, token, tokenBytes, this.#time("PX", true)];
+    const script = ["EVAL", source, 1, key, token, tokenBytes, this.#time("PX", true)];
+    const [name = "", , ...args] = this.#onKey(key, () => key);
     return random.pick<Request>([
       ["RENAME", key, random.pick(this.#keys)],
       ["RENAME", key, random.pick(this.#keys)],
       script,
-      script,
+      ["EVAL", "return redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2))", 1, key, name, ...args],
       ["SELECT", random.pick([0, 0, 0, 0, 1, 15, 16, -1, "x"])],
       random.pick<Request>([["PING"], ["PING", value], ["PING", 1, 2], ["ECHO", value], ["ECHO"]]),
       random.pick<Request>([

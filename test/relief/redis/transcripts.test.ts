@@ -12,6 +12,7 @@ import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type RedisTier, startRedisTier } from "../../support/redis-tier.ts";
 import { RespClient } from "../../support/resp-client.ts";
+import { scriptSources } from "./random-commands.ts";
 
 interface Line {
   readonly step?: string;
@@ -49,12 +50,12 @@ function linesOf(file: string): Line[] {
     .map((line) => JSON.parse(line) as Line);
 }
 
-/** The command as it can be sent today, without the script's text. */
+/** The command as it can be sent today, with a script that does the same. */
 function requestOf([name = "", ...args]: readonly string[]): string[] {
   const [first = "", ...others] = args;
   if (name.toUpperCase() === "PEXPIREAT") return [name, first, String(Date.now() + 1_800_000)];
-  const [, digest] = /^<script (\w+)>$/.exec(first) ?? [];
-  const request = digest === undefined ? [name, ...args] : ["EVALSHA", digest, ...others];
+  const source = scriptSources[first.replace(/^<script (\w+)>$/, "$1")];
+  const request = source === undefined ? [name, ...args] : ["EVAL", source, ...others];
   // The lock of oauth2-proxy must outlast a slow machine.
   return request.map((it) => (it === "2000" ? "60000" : it));
 }
@@ -73,7 +74,7 @@ async function replay(file: string): Promise<Exchange[]> {
     if (step?.includes("after the server was emptied") === true) {
       for (const [index, key] of written) await (await clientOf(index)).send("DEL", key);
     }
-    // The listener knows its scripts from the start, so no client has to send one twice.
+    // Each script is sent with its text, so none has to be sent twice.
     if (cmd === undefined || recorded.startsWith("-NOSCRIPT")) continue;
     const name = cmd[0]?.toUpperCase() ?? "";
     if (/^(SET|SETEX|HMSET|RENAME)$/.test(name))

@@ -170,7 +170,8 @@ export class Program {
         : this.#record(key, actionOf({ type: "unknown" }), startMs, null);
     const change = this.#habits.speaksRedis === true ? this.#changeFor(call) : undefined;
     this.#front.call(change ?? call, (response) => {
-      const isUnmet = "outcomes" in response && response.outcomes?.[0] === 0;
+      const outcomes = "outcomes" in response ? response.outcomes : undefined;
+      const isUnmet = outcomes?.length === 1 && outcomes[0] === 0;
       const result: RouterResult = isUnmet ? { type: "refused", reason: "conflict" } : response;
       if (open !== undefined && result.type !== "unknown") seen.history.delete(open);
       if (result.type === "unknown" || result.type === "unavailable") {
@@ -196,22 +197,24 @@ export class Program {
   }
 
   #changeFor(call: Call): Call | undefined {
-    const operation = this.#operationFor(call);
-    if (operation === undefined || !("key" in call)) return undefined;
+    const operations = this.#operationsFor(call);
+    if (operations === undefined || !("key" in call)) return undefined;
     const limits = { prefixes: [], maxValueBytes: 100 };
-    return { type: "change", key: call.key, operations: [operation], ...limits };
+    return { type: "change", key: call.key, operations, ...limits };
   }
 
-  #operationFor(call: Call): RedisOperation | undefined {
-    if (call.type === "read") return { type: "read" };
-    if (call.type === "touch") return { type: "expire", ttlMs: call.ttlMs };
-    if (call.type === "end" && call.ifTagged === undefined) return { type: "delete" };
+  #operationsFor(call: Call): RedisOperation[] | undefined {
+    if (call.type === "read") return [{ type: "read" }];
+    if (call.type === "touch") return [{ type: "expire", ttlMs: call.ttlMs }];
+    if (call.type === "end" && call.ifTagged === undefined) return [{ type: "delete" }];
     if (call.type !== "write" || call.session.tags !== undefined) return undefined;
     const { value, ttlMs, expected } = call.session;
-    if (expected === undefined) return { type: "set", value, ttlMs };
-    const last = this.#lastRead.get(call.key);
-    if (last === undefined) return { type: "set", value, conditions: ["missing"] };
-    return { type: "set", value, conditions: ["equal"], operand: Buffer.from(last.value) };
+    if (expected === undefined) return [{ type: "set", value, ttlMs }];
+    // This is the commit of a script. Keys with conditional writes have no TTL.
+    return [
+      { type: "watch", ifVersion: expected, operand: Buffer.from("0") },
+      { type: "set", value },
+    ];
   }
 
   #record({ name }: Key, action: Action, startMs: number, endMs: number | null): Operation {

@@ -21,6 +21,8 @@ export interface Client {
 export interface KeyPlan {
   readonly keys: readonly Buffer[];
   readonly operation: Operation;
+  /** The value of the operation for each key, if they differ. */
+  readonly values?: readonly Buffer[];
   /** It is not called if an outcome is a failure. */
   readonly reply: (outcomes: readonly Outcome[]) => Reply;
 }
@@ -51,6 +53,7 @@ export type Commands = Readonly<Record<string, Command>>;
 export const errorTexts = {
   wrongType: "WRONGTYPE Operation against a key holding the wrong kind of value",
   notInteger: "ERR value is not an integer or out of range",
+  notIntegerField: "ERR hash value is not an integer",
   overflow: "ERR increment or decrement would overflow",
   syntax: "ERR syntax error",
 } as const;
@@ -77,6 +80,11 @@ export function integerOf(arg = noBytes): bigint {
   const integer = parseInteger(arg);
   if (integer === undefined) throw new CommandError(errorTexts.notInteger);
   return integer;
+}
+
+/** The operation for the key at an index. */
+export function operationAt({ operation, values }: KeyPlan, at: number): Operation {
+  return values === undefined ? operation : { ...operation, value: values[at] };
 }
 
 /** The reply of a plan. */

@@ -25,15 +25,12 @@ const alternatives: readonly (readonly [RegExp, string])[] = [
   ],
   [/^FLUSH(?:DB|ALL)$/, "Use SPILLWAY.REVOKE for the sessions of a tag, or delete the SessionTier"],
   [/^(?:UN)?WATCH$/, "Use SET with NX, INCR, or MULTI on one key"],
-  [/^PERSIST$/, "Every key expires. Use EXPIRE with a long TTL"],
   [/^CONFIG$/, "Settings are in the SessionTier, and there are no keyspace events"],
   [/^(?:[PS]?(?:UN)?SUBSCRIBE|S?PUBLISH)$/, "Use the events of the HTTP API or the SDK"],
   [/^JSON\./, "Store JSON with SET, where FT.SEARCH finds it"],
-  [/^MSET(?:NX)?$/, "A change has one key. Use SET for each"],
-  [/^H(?:EXISTS|STRLEN|LEN|KEYS|VALS|SCAN)$/, "Use HGET or HGETALL"],
-  [/^(?:STRLEN|GETRANGE)$/, "Use GET"],
+  [/^H(?:STRLEN|LEN|KEYS|VALS|SCAN)$/, "Use HGET or HGETALL"],
+  [/^STRLEN$/, "Use GET"],
   [/^GETSET$/, "Use SET with GET"],
-  [/^DECR(?:BY)?$/, "Use INCRBY with a negative number"],
 ];
 
 /** Clients recognize a missing command by the first words, which are those of Redis. */

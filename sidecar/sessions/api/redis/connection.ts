@@ -42,7 +42,7 @@ const limits = {
 } as const;
 
 const protocolErrors: Readonly<Record<ParseFailure, string>> = {
-  malformed: "a request must be an array of bulk strings. Inline commands are not supported",
+  malformed: "a request must be an array of bulk strings. The only inline command is PING",
   tooMany: `a request may have ${requestLimits.strings} arguments. Split it`,
   tooLarge:
     `a request may have ${requestLimits.bytes} bytes, and a value must fit into ` +

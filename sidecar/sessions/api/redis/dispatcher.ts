@@ -4,6 +4,7 @@ import {
   type Client,
   type Command,
   type KeyPlan,
+  operationAt,
   printable,
   replyOf,
   wordOf,
@@ -105,19 +106,21 @@ export class Dispatcher {
     const { key, operations, reply } = transaction.plan();
     if (key === undefined) return reply([]);
     const { keyspace, database } = this.#client;
-    const outcomes = this.#apply(keyspace.keyOf(database, key, name), operations);
+    const earlier = this.#earlierIf(operations.some(deletes));
+    const outcomes = this.#apply(keyspace.keyOf(database, key, name), operations, earlier);
     return new Running(outcomes.then(reply), operations.length);
   }
 
   #start(plan: KeyPlan): Reply | Running {
     const { keyspace, database, tier, command } = this.#client;
     const [first] = plan.keys;
+    const earlier = this.#earlierIf(deletes(plan.operation));
     if (first !== undefined && plan.keys.length === 1) {
       const key = keyspace.keyOf(database, first, command);
       const isFree = this.#lastOfKey.size === 0 || !this.#lastOfKey.has(orderKeyOf(key));
       const cached = isFree && plan.operation === plainRead ? keyspace.readCached(key) : undefined;
       if (cached !== undefined) return plan.reply([cached]);
-      const outcomes = this.#apply(key, [plan.operation]);
+      const outcomes = this.#apply(key, [operationAt(plan, 0)], earlier);
       return new Running(
         outcomes.then((all) => replyOf(plan, all)),
         1,
@@ -127,8 +130,8 @@ export class Dispatcher {
     if (plan.keys.length > maxKeys) {
       throw new CommandError(`ERR a command may have ${maxKeys} keys. Split it`);
     }
-    const each = plan.keys.map((it) =>
-      this.#apply(keyspace.keyOf(database, it, command), [plan.operation]),
+    const each = plan.keys.map((it, at) =>
+      this.#apply(keyspace.keyOf(database, it, command), [operationAt(plan, at)], earlier),
     );
     return new Running(
       Promise.all(each).then((all) => replyOf(plan, all.flat())),
@@ -144,14 +147,25 @@ export class Dispatcher {
     return new Running(reply, 1, true);
   }
 
+  /** @returns the end of all earlier commands, if there are any and they must be waited for. */
+  #earlierIf(mustWait: boolean): Promise<unknown> | undefined {
+    return mustWait && this.#lastOfKey.size > 0 ? Promise.all(this.#lastOfKey.values()) : undefined;
+  }
+
   /** A front may send a call again, so the next one of its key waits until it has ended. */
-  #apply(key: Key, operations: readonly Operation[]): Promise<readonly Outcome[]> {
+  #apply(
+    key: Key,
+    operations: readonly Operation[],
+    earlier: Promise<unknown> | undefined,
+  ): Promise<readonly Outcome[]> {
     const start = (): Promise<readonly Outcome[]> =>
       this.#isCancelled
         ? Promise.reject(new ReadFailure())
         : this.#client.keyspace.apply(key, operations);
     const orderKey = orderKeyOf(key);
-    const outcomes = this.#lastOfKey.get(orderKey)?.then(start) ?? start();
+    // A command may name a key twice.
+    const last = this.#lastOfKey.get(orderKey);
+    const outcomes = (earlier?.then(() => last) ?? last)?.then(start) ?? start();
     const forget = (): void => {
       if (this.#lastOfKey.get(orderKey) === ended) this.#lastOfKey.delete(orderKey);
     };
@@ -163,6 +177,11 @@ export class Dispatcher {
     this.#lastOfKey.set(orderKey, ended);
     return outcomes;
   }
+}
+
+/** Whether an operation may delete its key, which may be a lock. */
+function deletes({ type, ttlMs }: Operation): boolean {
+  return type === "delete" || type === "deleteFields" || ttlMs === 0;
 }
 
 function orderKeyOf({ id, text }: Key): string {

@@ -59,9 +59,23 @@ export const keyCommands: Commands = {
     operation: { type: "set", value, conditions: ["missing"] },
     reply: countReply,
   })),
+  MSET: { arity: [2, Infinity], plan: (args) => planSetAll("mset", args) },
+  MSETNX: {
+    arity: [2, Infinity],
+    plan: (args) => {
+      const plan = planSetAll("msetnx", args);
+      if (plan.keys.length > 1) {
+        throw new CommandError(
+          "ERR MSETNX is not supported with several keys. Use SET NX for each",
+        );
+      }
+      return { ...plan, operation: { type: "set", conditions: ["missing"] }, reply: countReply };
+    },
+  },
+  GETRANGE: onKey([3, 3], planGetRange),
   GETEX: onKey([1, Infinity], (args) => {
-    const { ttlMs } = parseOptions("getex", args, []);
-    const type = ttlMs === undefined ? "read" : "expire";
+    const { flags, ttlMs } = parseOptions("getex", args, ["PERSIST"]);
+    const type = flags.has("PERSIST") ? "persist" : ttlMs === undefined ? "read" : "expire";
     return { operation: { type, ttlMs, returnsString: true }, reply: stringReply };
   }),
   GETDEL: onKey([1, 1], () => ({
@@ -70,6 +84,13 @@ export const keyCommands: Commands = {
   })),
   INCR: onKey([1, 1], () => planIncrement(Buffer.from("1"))),
   INCRBY: onKey([2, 2], ([by]) => planIncrement(by)),
+  DECR: onKey([1, 1], () => planIncrement(Buffer.from("-1"))),
+  DECRBY: onKey([2, 2], ([by]) => {
+    const negated = -integerOf(by);
+    if (negated === 2n ** 63n) throw new CommandError("ERR decrement would overflow");
+    return planIncrement(Buffer.from(String(negated)));
+  }),
+  PERSIST: onKey([1, 1], () => ({ operation: { type: "persist" }, reply: countReply })),
   EXPIRE: expire("expire", "EX"),
   PEXPIRE: expire("pexpire", "PX"),
   EXPIREAT: expire("expireat", "EXAT"),
@@ -82,6 +103,11 @@ export const keyCommands: Commands = {
     const value = encodeHash(new Map(names.map((name) => [toLatin1(name), noBytes])));
     return { operation: { type: "deleteFields", value }, reply: countReply };
   }),
+  HINCRBY: onKey([3, 3], ([operand, value]) => ({
+    ...planIncrement(value),
+    operation: { type: "addToField", operand, value },
+  })),
+  HEXISTS: readFields([2, 2], (fields, [name = noBytes]) => Number(fields.has(toLatin1(name)))),
   HGET: readFields([2, 2], (fields, [name = noBytes]) => fields.get(toLatin1(name)) ?? null),
   HMGET: readFields([2, Infinity], (fields, names) => {
     const values = names.map((name) => fields.get(toLatin1(name)) ?? null);
@@ -141,6 +167,23 @@ function planSet([value, ...args]: readonly Buffer[]): PlanOfKey {
   };
 }
 
+function planSetAll(name: string, args: readonly Buffer[]): KeyPlan {
+  if (args.length % 2 === 1) throw wrongArity(name);
+  const every = (rest: number) => args.filter((_, at) => at % 2 === rest);
+  return { keys: every(0), values: every(1), operation: { type: "set" }, reply: () => ok };
+}
+
+function planGetRange(args: readonly Buffer[]): PlanOfKey {
+  const [first = 0, last = 0] = args.map((it) => Number(integerOf(it)));
+  const reply = (outcomes: readonly Outcome[]): Reply => {
+    const value = stringReply(outcomes) ?? noBytes;
+    if (!(value instanceof Uint8Array)) return value;
+    const offsetOf = (index: number) => (index < 0 ? Math.max(0, value.length + index) : index);
+    return first < 0 && first > last ? "" : value.subarray(offsetOf(first), offsetOf(last) + 1);
+  };
+  return { operation: plainRead, reply };
+}
+
 function setWithTtl(name: string, option: TimeOption): Command {
   return onKey([3, 3], ([time, value]) => ({
     operation: { type: "set", value, ttlMs: ttlMsOf(name, option, time, 1n) },
@@ -171,11 +214,10 @@ function parseOptions(name: string, args: readonly Buffer[], allowed: readonly s
       at += 1;
       [option, time] = [word, args[at]];
     } else if (allowed.includes(word)) flags.add(word);
-    else if (word === "PERSIST" && name === "getex") {
-      throw new CommandError("ERR PERSIST is not supported: every key expires. Set a long TTL");
-    } else throw new CommandError(errorTexts.syntax);
+    else throw new CommandError(errorTexts.syntax);
   }
-  if ((flags.has("NX") && flags.has("XX")) || (flags.has("KEEPTTL") && option !== undefined)) {
+  const hasTwoTtls = option !== undefined && (flags.has("KEEPTTL") || flags.has("PERSIST"));
+  if (hasTwoTtls || (flags.has("NX") && flags.has("XX"))) {
     throw new CommandError(errorTexts.syntax);
   }
   return { flags, ttlMs: option && ttlMsOf(name, option, time, 1n) };

@@ -2,6 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import type { Timers } from "../../../../runtime/index.ts";
 import type { Clock } from "../../../../runtime/pure/ports.ts";
+import { noStamp } from "../../../../runtime/pure/stamp.ts";
 import type { CallResult } from "../../protocol/messages.ts";
 import {
   changeLimits,
@@ -43,7 +44,8 @@ export const plainRead: Operation = { type: "read" };
 /** The only operation that accepts a handle. */
 export const plainDelete: Operation = { type: "delete" };
 
-type Applied = Extract<CallResult, { type: "session" | "ended" }>;
+/** A key as its primary has reported it. */
+export type Applied = Extract<CallResult, { type: "session" | "ended" }>;
 
 const readTimeoutMs = 10_000;
 const retryMs = 100;
@@ -58,6 +60,7 @@ const texts = {
     "OOM the relief pods of this SessionTier are more than 95 % full, and evict nothing. " +
     "Raise relief.expansion.memory, or use shorter TTLs",
   barred: "ERR the new key was revoked, and is still barred. Nothing was changed. Use another key",
+  busy: `ERR the script's key was busy for ${readTimeoutMs / 1_000} s. Nothing was changed. Try again, or use plain commands such as INCR`,
   unavailable: "ERR the relief pods do not respond. Nothing was changed. Try again in a second",
   unknown:
     "ERR the relief pods do not respond. The change may have been saved, or may still take effect",
@@ -67,8 +70,8 @@ const texts = {
 export class Keyspace {
   readonly #tier: SharedTier;
   readonly #components: KeyspaceComponents;
-  /** The last RENAME of each key that has one in progress. */
-  readonly #renames = new Map<Key["id"], Promise<boolean>>();
+  /** The last RENAME or script of each key that has one in progress. */
+  readonly #lastOfKey = new Map<Key["id"], Promise<unknown>>();
 
   constructor(tier: SharedTier, components: KeyspaceComponents) {
     this.#tier = tier;
@@ -111,11 +114,43 @@ export class Keyspace {
   rename(from: Key, to: Key): Promise<boolean> {
     // A client repeats a RENAME after it has reconnected. If both ran at once, the slower would
     // take the other's deletion for a sign-out, and delete the new key.
-    const run = () => this.#rename(from, to);
-    const renamed = this.#renames.get(from.id)?.then(run, run) ?? run();
-    this.#renames.set(from.id, renamed);
-    return renamed.finally(() => {
-      if (this.#renames.get(from.id) === renamed) this.#renames.delete(from.id);
+    return this.#inOrder(from, () => this.#rename(from, to));
+  }
+
+  /**
+   * Reads a key, and applies the operations that `decide` makes of it if it is still unchanged.
+   * Otherwise `decide` is called again. The updates of one front take turns, so only fronts race.
+   */
+  update<T extends { readonly operations: readonly Operation[] }>(
+    key: Key,
+    decide: (found: Applied) => T,
+  ): Promise<T> {
+    const { clock, timers } = this.#components;
+    const deadlineMs = clock.nowMs() + readTimeoutMs;
+    return this.#inOrder(key, async () => {
+      // A pipeline of scripts that need no call must not keep the front from renewing its leases.
+      if (key.id === undefined) await new Promise<void>((resolve) => void timers.after(0, resolve));
+      let found: Applied | undefined;
+      while (clock.nowMs() < deadlineMs) {
+        found ??= await this.#change(key, [{ type: "watch" }]);
+        const decision = decide(found);
+        if (decision.operations.length === 0) return decision;
+        const [expiry] = found.outcomes ?? [];
+        const operand = Buffer.from(String(typeof expiry === "number" ? expiry : 0));
+        const ifVersion = found.type === "session" ? found.version : noStamp;
+        const watch: Operation = { type: "watch", ifVersion, operand };
+        found = await this.#change(key, [watch, ...decision.operations]);
+        if (found.outcomes?.length !== 1) return decision;
+      }
+      throw new CommandError(texts.busy);
+    });
+  }
+
+  #inOrder<T>({ id }: Key, run: () => Promise<T>): Promise<T> {
+    const ended = this.#lastOfKey.get(id)?.then(run, run) ?? run();
+    this.#lastOfKey.set(id, ended);
+    return ended.finally(() => {
+      if (this.#lastOfKey.get(id) === ended) this.#lastOfKey.delete(id);
     });
   }
 
@@ -220,7 +255,7 @@ function handleIn(text: string): string | undefined {
 
 /** GETEX, with which phpredis may read a session. */
 function isRefreshingRead({ type, returnsString }: Operation): boolean {
-  return type === "expire" && returnsString === true;
+  return (type === "expire" || type === "persist") && returnsString === true;
 }
 
 /** Whether an operation stores a value, which needs the prefixes of its key. */

@@ -1,87 +1,29 @@
-/**
- * RENAME, and the scripts with which frameworks take and release locks. They run alone, so that no
- * lock opens before the write that it guards. No Lua runs: a script is known by its SHA-1.
- */
+/** Scripts and RENAME. They run alone, so that no lock opens before the write that it guards. */
 import { hash } from "node:crypto";
-import type { Operation } from "../../protocol/operations.ts";
-import {
-  type Client,
-  type Commands,
-  errorTexts,
-  integerOf,
-  noBytes,
-  printable,
-  wordOf,
-  wrongArity,
-} from "./command.ts";
+import { RecentMap } from "../../../../runtime/pure/collections/recent-map.ts";
+import { type Commands, noBytes, printable, wordOf, wrongArity } from "./command.ts";
 import { CommandError } from "./command-error.ts";
 import { ok, type Reply } from "./resp.ts";
+import { checkSyntax, runScript, type Script } from "./scripts.ts";
 
-interface Script {
-  readonly argumentCount: number;
-  readonly operationOf: (args: readonly Buffer[]) => Operation;
-  /** The replies if the operation has done nothing, and if it has. */
-  readonly replies: readonly [Reply, Reply];
-}
-
-/** Deletes a lock if it still has its owner's token. */
-const release: Script = {
-  argumentCount: 1,
-  operationOf: ([operand]) => ({ type: "delete", conditions: ["equal"], operand }),
-  replies: [0, 1],
-};
-
-/** Sets a lock if it is free, or if it begins with the same token. */
-const obtain: Script = {
-  argumentCount: 3,
-  operationOf: ([value = noBytes, tokenBytes, time]) => {
-    const ttlMs = Number(integerOf(time));
-    if (ttlMs <= 0) throw new CommandError("ERR invalid expire time in 'set' command");
-    const length = Number(integerOf(tokenBytes));
-    if (length < 1 || length > value.length) {
-      throw new CommandError("ERR the length of the token must be from 1 to that of the value");
-    }
-    const operand = value.subarray(0, length);
-    return { type: "set", value, ttlMs, conditions: ["startsWith"], operand };
-  },
-  replies: [null, ok],
-};
-
-const scripts: ReadonlyMap<string, Script> = new Map([
-  // The scripts of phpredis.
-  ["b70c2384248f88e6b75b9f89241a180f856ad852", release],
-  // The scripts of Laravel.
-  ["647c65a442733a1aa440f99908d249d13b4d6c4a", release],
-  // Both of oauth2-proxy.
-  ["cf0e94b2e9ffc7e04395cf88f7583fc309985910", release],
-  ["80a1b5f2cfccec3b7119ba7721d2127682b691a7", obtain],
-]);
+const scriptLimits = { count: 256, sourceBytes: 65_536 } as const;
+/** By their digests. A client sends a script again when it is told that it is missing. */
+const scripts = new RecentMap<string, Script>(scriptLimits.count);
 
 export const lockCommands: Commands = {
   EVAL: {
     arity: [2, Infinity],
-    runAlone: async ([source = noBytes, ...args], client) =>
-      runScript(scriptOf(hash("sha1", source), "ERR"), args, client),
+    runAlone: async ([source = noBytes, ...args], client) => runScript(load(source), args, client),
   },
   EVALSHA: {
     arity: [2, Infinity],
-    runAlone: async ([digest = noBytes, ...args], client) =>
-      runScript(scriptOf(digest.toString("latin1").toLowerCase(), "NOSCRIPT"), args, client),
-  },
-  SCRIPT: {
-    arity: [1, Infinity],
-    run: ([subcommand, source, ...rest]) => {
-      if (wordOf(subcommand) !== "LOAD") {
-        return {
-          error: `ERR unknown subcommand '${printable(subcommand)}'. Only LOAD is supported`,
-        };
-      }
-      if (source === undefined || rest.length > 0) throw wrongArity("script|load");
-      const digest = hash("sha1", source);
-      scriptOf(digest, "ERR");
-      return digest;
+    runAlone: async ([digest, ...args], client) => {
+      const script = scriptOf(digest);
+      if (script === undefined) return { error: "NOSCRIPT No matching script. Please use EVAL." };
+      return runScript(script, args, client);
     },
   },
+  SCRIPT: { arity: [1, Infinity], run: manageScripts },
   RENAME: {
     arity: [2, 2],
     runAlone: async ([from = noBytes, to = noBytes], { keyspace, database }) => {
@@ -94,26 +36,34 @@ export const lockCommands: Commands = {
   },
 };
 
-function scriptOf(digest: string, code: string): Script {
-  const script = scripts.get(digest);
-  if (script !== undefined) return script;
-  throw new CommandError(
-    `${code} the script ${/^[0-9a-f]{40}$/.test(digest) ? digest : "?"} is not supported: ` +
-      "Spillway runs no Lua, and knows only the lock scripts of phpredis, Laravel and " +
-      "oauth2-proxy. Use plain commands, or MULTI on one key",
-  );
+function manageScripts([subcommand, ...args]: readonly Buffer[]): Reply {
+  const name = wordOf(subcommand);
+  if (name === "LOAD" && args.length === 1) return load(args[0] ?? noBytes).digest;
+  if (name === "EXISTS" && args.length > 0) return args.map((it) => (scriptOf(it) ? 1 : 0));
+  if (name === "LOAD" || name === "EXISTS") throw wrongArity(`script|${name}`);
+  if (name !== "FLUSH") {
+    throw new CommandError(
+      `ERR unknown subcommand '${printable(subcommand)}'. Supported: LOAD, EXISTS, FLUSH`,
+    );
+  }
+  scripts.clear();
+  return ok;
 }
 
-async function runScript(
-  { argumentCount, operationOf, replies }: Script,
-  [keyCount, key = noBytes, ...args]: readonly Buffer[],
-  { keyspace, database }: Client,
-): Promise<Reply> {
-  if (integerOf(keyCount) !== 1n || args.length < argumentCount) {
-    return { error: `ERR this script needs 1 key, and then arguments: ${argumentCount}` };
+function scriptOf(digest = noBytes): Script | undefined {
+  const script = scripts.get(digest.toString("latin1").toLowerCase());
+  if (script !== undefined) scripts.set(script.digest, script);
+  return script;
+}
+
+function load(source: Buffer): Script {
+  if (source.length > scriptLimits.sourceBytes) {
+    throw new CommandError(
+      `ERR the script has ${source.length} bytes, and may have ${scriptLimits.sourceBytes}. Pass data in ARGV`,
+    );
   }
-  const [outcome] = await keyspace.apply(keyspace.keyOf(database, key), [operationOf(args)]);
-  return typeof outcome === "string"
-    ? { error: errorTexts[outcome] }
-    : replies[outcome === 1 ? 1 : 0];
+  const script = { digest: hash("sha1", source), source: source.toString("latin1") };
+  if (!scripts.has(script.digest)) checkSyntax(script);
+  scripts.set(script.digest, script);
+  return script;
 }

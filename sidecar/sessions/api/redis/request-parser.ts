@@ -1,6 +1,7 @@
 /**
- * Parses the requests of one connection. It accepts only flat arrays of bulk strings. So there are
- * no inline commands, and no HTTP request that a web page or a proxy sends can carry a command.
+ * Parses the requests of one connection. It accepts flat arrays of bulk strings, empty lines, which
+ * `redis-cli --pipe` sends, and the line `PING` of probes. There are no other inline commands, so
+ * no HTTP request that a web page or a proxy sends can carry a command.
  */
 
 /** The limits of one request. */
@@ -12,6 +13,7 @@ export type ParseFailure = "malformed" | "tooMany" | "tooLarge";
 const code = { array: 0x2a, bulk: 0x24, zero: 0x30, cr: 0x0d, lf: 0x0a } as const;
 /** The most digits of a length. */
 const maxDigits = 10;
+const inlineLines = ["\n", "\r\n", "PING\n", "PING\r\n"];
 const noBytes: Buffer = Buffer.alloc(0);
 
 /** The time that it takes grows with the bytes, however they are cut into chunks. */
@@ -52,6 +54,14 @@ export class RequestParser {
   /** @returns the name and the arguments of a request, or undefined until one is complete. */
   next(): Buffer[] | ParseFailure | undefined {
     if (this.#count === 0) {
+      while (this.#at < this.#end && this.#bytes[this.#at] !== code.array) {
+        const text = this.#bytes.toString("latin1", this.#at, Math.min(this.#at + 6, this.#end));
+        const line = inlineLines.find((it) => text.startsWith(it) || it.startsWith(text));
+        if (line === undefined) return "malformed";
+        if (line.length > text.length) return undefined;
+        this.#at += line.length;
+        if (line.startsWith("PING")) return [Buffer.from("PING")];
+      }
       const count = this.#header(code.array);
       if (typeof count !== "number") return count;
       if (count === 0) return "malformed";

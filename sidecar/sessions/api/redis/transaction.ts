@@ -1,6 +1,6 @@
 /** The commands between MULTI and EXEC. They must all have one key, and become one change. */
 import { changeLimits, type Outcome } from "../../protocol/operations.ts";
-import { type KeyPlan, replyOf } from "./command.ts";
+import { type KeyPlan, operationAt, replyOf } from "./command.ts";
 import { CommandError } from "./command-error.ts";
 import type { ErrorReply, Reply } from "./resp.ts";
 
@@ -51,7 +51,7 @@ export class Transaction {
       const rest = [...outcomes];
       return plans.map((it) => ("keys" in it ? replyOf(it, rest.splice(0, it.keys.length)) : it));
     };
-    const operations = valid.flatMap(({ keys, operation }) => keys.map(() => operation));
+    const operations = valid.flatMap((plan) => plan.keys.map((_, at) => operationAt(plan, at)));
     return { key, operations, reply };
   }
 }

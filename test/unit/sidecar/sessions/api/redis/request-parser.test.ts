@@ -51,7 +51,8 @@ test("damaged input yields only complete requests, and the same ones for any chu
       const text = whole.slice(0, first) + added + whole.slice(first + removed);
       const parsed = parse(text);
       expect(parse(text, sizes)).toEqual(parsed);
-      const withoutZeros = (it: string): string => it.replaceAll("0", "");
+      // Leading zeros and empty lines are skipped.
+      const withoutZeros = (it: string): string => it.replaceAll(/[0\r\n]/g, "");
       expect(withoutZeros(text).startsWith(withoutZeros(encodeAll(parsed.found)))).toBe(true);
     },
   );
@@ -59,7 +60,9 @@ test("damaged input yields only complete requests, and the same ones for any chu
 });
 
 test.each([
-  ["an inline command", "PING\r\n", "malformed"],
+  ["an inline command", "GET a\r\n", "malformed"],
+  ["an inline PING with an argument", "PING / HTTP/1.1\r\n", "malformed"],
+  ["an inline command after an empty line", "\r\nQUIT\r\n", "malformed"],
   ["an empty array", "*0\r\n", "malformed"],
   ["a null array", "*-1\r\n", "malformed"],
   ["a null string", "*1\r\n$-1\r\n", "malformed"],
@@ -70,6 +73,13 @@ test.each([
   ["one byte too many", `*2\r\n$1\r\na\r\n$${requestLimits.bytes}\r\n`, "tooLarge"],
 ])("%s is refused at once", (_, text, failure) => {
   expect(parse(text)).toEqual({ found: [], failure });
+});
+
+test.for([1, 3, 100])("empty lines and PING are accepted inline, in chunks of %i", (size) => {
+  expect(parse(`\r\n\nPING\r\nPING\n\r\n${encodeRequest(["ECHO", "a"])}`, [size])).toEqual({
+    found: [["PING"], ["PING"], ["ECHO", "a"]],
+    failure: undefined,
+  });
 });
 
 test("the largest request may arrive in small chunks", () => {

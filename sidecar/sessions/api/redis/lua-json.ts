@@ -1,0 +1,50 @@
+/** `cjson` as Redis has it. Strings have one character for each byte. */
+import { type LuaValue, tableOf } from "./lua.ts";
+
+/** @throws {SyntaxError} */
+export function decodeJson(text: string): LuaValue {
+  // Escaped characters become the bytes of their UTF-8, as all other characters are.
+  const inBytes = text.replaceAll(/\\\\|(?:\\u[\da-fA-F]{4})+/g, (escaped) => {
+    const characters = String(JSON.parse(`"${escaped}"`));
+    return JSON.stringify(Buffer.from(characters).toString("latin1")).slice(1, -1);
+  });
+  return fromJson(JSON.parse(inBytes));
+}
+
+function fromJson(json: unknown): LuaValue {
+  if (typeof json === "string" || typeof json === "number" || typeof json === "boolean")
+    return json;
+  if (typeof json !== "object" || json === null) return null;
+  if (Array.isArray(json)) return tableOf(json.map(fromJson));
+  return new Map(Object.entries(json).map(([name, value]) => [name, fromJson(value)]));
+}
+
+/** @throws {SyntaxError} if JSON cannot express it. */
+export function encodeJson(value: LuaValue): string {
+  if (typeof value === "string") {
+    return JSON.stringify(value).replaceAll("/", "\\/").replaceAll("\x7f", "\\u007f");
+  }
+  if (typeof value === "number") return encodeNumber(value);
+  if (!(value instanceof Map)) return String(value ?? null);
+  const keys = [...value.keys()];
+  const indexes = keys.filter((it): it is number => Number.isInteger(it) && Number(it) > 0);
+  if (keys.length > 0 && indexes.length === keys.length) {
+    const length = indexes.reduce((one, other) => Math.max(one, other));
+    if (length > Math.max(10, 2 * keys.length)) throw new SyntaxError("excessively sparse array");
+    return `[${Array.from({ length }, (_, at) => encodeJson(value.get(at + 1))).join(",")}]`;
+  }
+  const members = keys.map((key) => {
+    const name = typeof key === "number" ? encodeNumber(key) : key;
+    if (typeof name !== "string") throw new SyntaxError("table key must be a number or string");
+    return `${encodeJson(name)}:${encodeJson(value.get(key))}`;
+  });
+  return `{${members.join(",")}}`;
+}
+
+/** As `%.14g` of C. */
+function encodeNumber(number: number): string {
+  if (!Number.isFinite(number)) throw new SyntaxError("a number must not be NaN or Inf");
+  const rounded = Number(number.toPrecision(14));
+  const isPlain = rounded === 0 || (Math.abs(rounded) >= 1e-4 && Math.abs(rounded) < 1e14);
+  return isPlain ? String(rounded) : rounded.toExponential().replace(/(?<=e.)\d$/, "0$&");
+}
