@@ -99,7 +99,7 @@ export class RingAdmin {
     const refusal = (): ChangeRefusal | undefined => this.#consensus.refusalOf(change);
     await this.#until(() => !transient.has(refusal()?.reason ?? "EXISTS"), settleMs);
     const refused = refusal();
-    if (refused !== undefined) return sentenceOf(refused);
+    if (refused !== undefined) return sentenceOf(refused, change, this.#members());
     const before = this.#host.epoch;
     this.#host.propose(change);
     if (!(await this.#until(() => this.#host.epoch?.number !== before?.number, requestTimeoutMs))) {
@@ -113,7 +113,12 @@ export class RingAdmin {
     }
     const members = this.#members().map(({ name }) => name);
     if (names.every((it) => members.includes(it) === (type !== "remove"))) return undefined;
-    return `the members are ${list(members)}. Another change came first, or the new node was lost. Try again`;
+    const lost = this.#members().filter(({ state }) => state === "unreachable");
+    const why =
+      lost.length === 0
+        ? "Another change came first, or the new node was lost. Try again"
+        : `The change was aborted. Start ${list(lost.map(({ name }) => name))}, and try again`;
+    return `the members are ${list(members)}. ${why}`;
   }
 
   #members(): RingMember[] {
@@ -153,23 +158,43 @@ function list(names: readonly string[]): string {
   return new Intl.ListFormat("en-GB").format(names);
 }
 
-function sentenceOf({ reason, names }: ChangeRefusal): string {
+const startAgain = "If a machine is gone for good, start a node with its certificate on another";
+
+function changeInProgress(members: readonly RingMember[]): string {
+  const changing = members.find(({ change }) => change !== undefined);
+  if (changing === undefined)
+    return `another change is in progress. Wait for its end. ${seeMembers}`;
+  const waiting = members.filter((it) => it.state !== "inSync" && it.change !== "leaving");
+  const waits =
+    waiting.length === 0 ? "" : `, which waits for ${list(waiting.map(({ name }) => name))}`;
+  const undo = changing.change === "joining" ? "remove" : "add";
+  return `${changing.name} is ${changing.change ?? ""}${waits}. Wait for the end of that change, or abort it: ${undo} ${changing.name}`;
+}
+
+function sentenceOf(
+  { reason, names }: ChangeRefusal,
+  change: RingChange,
+  members: readonly RingMember[],
+): string {
+  const lost = members.find((it) => it.state === "unreachable" && change.type === "remove");
+  // No node can be added while a member is dead.
+  const more = lost === undefined ? "Add another first" : `Start ${lost.name} again. ${startAgain}`;
   const [them, count] = [list(names), String(names.length)];
   const sentences: Readonly<Record<ChangeRefusal["reason"], string>> = {
     EXISTS: `the ring exists already, with ${them}. Add or remove members instead`,
     NO_RING: "there is no ring yet. Make it with `spillway ring init`",
     NOT_A_VOTER: `this node is not a member that is in sync. Run this at one of ${them} that is`,
-    CHANGING: `another change is in progress. Wait for its end. ${seeMembers}`,
+    CHANGING: changeInProgress(members),
     ALREADY_MEMBER: `${them} is a member already`,
     NOT_A_MEMBER: `${them} is not a member. ${seeMembers}`,
-    TOO_FEW: `the ring would have ${count} members, but each session needs 3. Add another first`,
+    TOO_FEW: `the ring would have ${count} members, but each session needs 3. ${more}`,
     TOO_MANY: `the ring would have ${count} members, but at most ${String(maxMembers)} are allowed`,
     UNREACHABLE:
       `no relief node answers as ${them}. Check that it runs with the role relief, that its ` +
       "`peers` lead here, and that spec.certificates.relief allows it",
     OTHER_RING: `${them} belongs to another ring. Stop it, empty its folder, and start it again`,
     NO_MAJORITY: `a change needs a majority of the members, but there is no vote from ${them}. Start them first`,
-    NOT_IN_SYNC: `every member that stays must be in sync, unlike ${them}. Start them, if need be with their certificates and empty folders, and wait`,
+    NOT_IN_SYNC: `every member that stays must be in sync, unlike ${them}. Start them, and wait. ${startAgain}`,
   };
   return sentences[reason];
 }

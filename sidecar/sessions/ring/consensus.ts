@@ -32,6 +32,11 @@
  * Every voter proposes the step that ends it, and any value that was accepted and not chosen. So a
  * change is finished even if the node that began it never returns. Proposers back off at random.
  *
+ * **Aborting.** A change ends only when all next members are in sync. So it is aborted when one of
+ * them stays unreachable, or when an administrator asks for its opposite. The old members have had
+ * every write. A majority of them is enough to choose the abort, because a joining node never
+ * becomes a voter while a member is dead. That is safe: every other quorum contains one too.
+ *
  * Sources: L. Lamport, "Paxos Made Simple", 2001; D. Ongaro, J. Ousterhout, "In Search of an
  * Understandable Consensus Algorithm", 2014, §6, for joint quorums; B. Liskov, J. Cowling,
  * "Viewstamped Replication Revisited", 2012, §4.3, for recovery without a disk.
@@ -71,7 +76,7 @@ export interface NodeState extends AcceptorState {
   readonly syncedEpoch: number;
 }
 
-/** An administrator's request. */
+/** An administrator's request. The opposite of a change in progress aborts that. */
 export type RingChange =
   | { readonly type: "init"; readonly names: readonly NodeId[]; readonly ringId: string }
   | { readonly type: "add" | "remove"; readonly name: NodeId };
@@ -118,8 +123,8 @@ export interface ConsensusOptions {
 export const maxMembers = 15;
 /** A request that was not chosen within this time is no longer proposed. */
 export const requestTimeoutMs = 10_000;
-/** A change is aborted if the joining node cannot be reached for this long. */
-const joinTimeoutMs = 30_000;
+/** A change is aborted if one of the next members cannot be reached for this long. */
+const abortAfterMs = 30_000;
 /** A ballot has between once and twice this time before its proposer tries another. */
 const ballotMs = 500;
 
@@ -134,8 +139,8 @@ export class Consensus {
   /** This process's ballot, and the value that it proposes if it is free to choose. */
   #attempt: Proposal | undefined;
   #proposeAtMs = Infinity;
-  /** Since when a joining node cannot be reached. */
-  #joinerLostAtMs = Infinity;
+  /** Since when one of the next members cannot be reached. */
+  #lostAtMs = Infinity;
   #abortAtMs = Infinity;
 
   constructor(options: ConsensusOptions, random: Random) {
@@ -236,7 +241,9 @@ export class Consensus {
     };
     const { epoch } = this.#state;
     if (epoch === undefined) return namesOf(value.members).every(passes);
-    return isMajority(namesOf(epoch.members), passes) && isMajority(namesOf(epoch.next), passes);
+    const members = namesOf(epoch.members);
+    const isAbort = value.next === undefined && namesOf(value.members).join() === members.join();
+    return isMajority(members, passes) && (isAbort || isMajority(namesOf(epoch.next), passes));
   }
 
   #learn(epoch: RingEpoch): void {
@@ -248,7 +255,7 @@ export class Consensus {
     const stays = epoch.number === (known?.number ?? 0) + 1 && hasMember(epoch, this.#options.self);
     this.#update({ epoch, promised: undefined, accepted: undefined, isVoter: isVoter && stays });
     this.#request = this.#attempt = undefined;
-    this.#proposeAtMs = this.#joinerLostAtMs = Infinity;
+    this.#proposeAtMs = this.#lostAtMs = Infinity;
   }
 
   #learnChosen(): void {
@@ -313,18 +320,18 @@ export class Consensus {
   /** The epoch that finishes or aborts the change in progress, if it is time for one. */
   #nextStep(nowMs: number): RingEpoch | undefined {
     const { epoch } = this.#state;
-    const joiners = namesOf(epoch?.next).filter((it) => !namesOf(epoch?.members).includes(it));
-    const isLost = joiners.some((it) => this.stateOf(it) === undefined);
-    this.#joinerLostAtMs = isLost ? Math.min(this.#joinerLostAtMs, nowMs) : Infinity;
-    const isRunning = nowMs < this.#joinerLostAtMs + joinTimeoutMs;
-    this.#abortAtMs = isRunning ? this.#joinerLostAtMs + joinTimeoutMs : Infinity;
-    return epoch?.next && this.#stepTowards(epoch, namesOf(epoch.next), isRunning);
+    const isLost = namesOf(epoch?.next).some((it) => this.stateOf(it) === undefined);
+    this.#lostAtMs = isLost ? Math.min(this.#lostAtMs, nowMs) : Infinity;
+    const isOverdue = nowMs >= this.#lostAtMs + abortAfterMs;
+    this.#abortAtMs = isOverdue ? Infinity : this.#lostAtMs + abortAfterMs;
+    if (epoch?.next === undefined) return undefined;
+    return isOverdue ? abortOf(epoch) : this.#stepTowards(epoch, namesOf(epoch.next));
   }
 
-  #stepTowards(epoch: RingEpoch, desired: NodeId[], isRunning: boolean): RingEpoch | undefined {
+  #stepTowards(epoch: RingEpoch, desired: NodeId[]): RingEpoch | undefined {
     const step = nextMembership(
       { members: namesOf(epoch.members), next: epoch.next && namesOf(epoch.next) },
-      { desired, isRunning: () => isRunning, isInSync: (it) => this.isInSync(it) },
+      { desired, isRunning: () => true, isInSync: (it) => this.isInSync(it) },
     );
     if (step === undefined) return undefined;
     const known = [...epoch.members, ...(epoch.next ?? [])];
@@ -354,16 +361,20 @@ export class Consensus {
     if (epoch === undefined) return refused("NO_RING", []);
     const members = namesOf(epoch.members);
     const { type, name } = change;
-    if (epoch.next !== undefined || this.#request !== undefined) return refused("CHANGING", []);
-    if (type === "add" && members.includes(name)) return refused("ALREADY_MEMBER", [name]);
-    if (type === "remove" && !members.includes(name)) return refused("NOT_A_MEMBER", [name]);
+    const planned = namesOf(epoch.next ?? epoch.members);
+    const isAbort = planned.includes(name) !== members.includes(name);
+    const isPlanned = planned.includes(name) === (type === "add");
+    const isBusy = epoch.next !== undefined && (isPlanned || !isAbort);
+    if (isBusy || this.#request !== undefined) return refused("CHANGING", []);
+    if (isPlanned) return refused(type === "add" ? "ALREADY_MEMBER" : "NOT_A_MEMBER", [name]);
     const desired = type === "add" ? [...members, name] : members.filter((it) => it !== name);
     const absent = members.filter((it) => this.#inInstance(it)?.isVoter !== true);
     const lagging = desired.filter((it) => members.includes(it) && !this.isInSync(it));
-    if (!this.#isQuorum(epoch, (it) => it.isVoter)) return refused("NO_MAJORITY", absent);
+    if (!this.#isQuorum(abortOf(epoch), (it) => it.isVoter)) return refused("NO_MAJORITY", absent);
     if (!isVoter) return refused("NOT_A_VOTER", members);
+    if (isAbort) return abortOf(epoch);
     const refusal = sizeRefusal(desired) ?? this.#unreachable(type === "add" ? [name] : []);
-    return refusal ?? this.#stepTowards(epoch, desired, true) ?? refused("NOT_IN_SYNC", lagging);
+    return refusal ?? this.#stepTowards(epoch, desired) ?? refused("NOT_IN_SYNC", lagging);
   }
 
   #unreachable(names: readonly NodeId[]): ChangeRefusal | undefined {
@@ -377,6 +388,11 @@ export class Consensus {
 
 function refused(reason: ChangeRefusal["reason"], names: readonly NodeId[]): ChangeRefusal {
   return { reason, names };
+}
+
+/** The following epoch, with the members as they were before any change in progress. */
+function abortOf({ ringId, number, members }: RingEpoch): RingEpoch {
+  return { ringId, number: number + 1, members };
 }
 
 function sizeRefusal(names: readonly NodeId[]): ChangeRefusal | undefined {

@@ -13,7 +13,7 @@ export const membershipBreaks: readonly SourceBreak[] = [
     file,
     from: "highestAccepted(this.#instanceStates().filter(hasPromised)) ?? attempt",
     to: "attempt",
-    firstSeed: 59,
+    firstSeed: 290,
   },
   {
     name: "two-members-allowed",

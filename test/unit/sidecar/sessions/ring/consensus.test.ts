@@ -62,3 +62,53 @@ test("a change is refused without a majority, during another, or if it leaves tw
   talk("abcde");
   expect(node("a").refusalOf({ type: "add", name: "e" })?.reason).toBe("CHANGING");
 });
+
+/** The node d joins, and c has died before it could hear of that. So d cannot become a voter. */
+function ringWithDeadMember() {
+  const rig = ring();
+  rig.request("a", { type: "add", name: "d" });
+  rig.talk("abd");
+  for (const name of "abd") rig.lose(name, "c");
+  expect(rig.node("a").state.epoch?.next).toHaveLength(4);
+  expect(rig.node("d").state.isVoter).toBe(false);
+  return rig;
+}
+
+const unchanged = { members: [..."abc"].map((nodeId) => ({ nodeId })), number: 3, ringId: "ring" };
+
+test("a change is aborted when a member has been dead for 30 s", () => {
+  const { node, talk } = ringWithDeadMember();
+  for (let round = 0; round < 7; round += 1) talk("abd");
+  expect(node("a").state.epoch?.number).toBe(2);
+  for (let round = 0; round < 3; round += 1) talk("abd");
+  for (const name of "abd") expect(node(name).state.epoch).toEqual(unchanged);
+});
+
+test("removing the node that joins aborts the change, and no other request does", () => {
+  const { node, talk, request } = ringWithDeadMember();
+  expect(node("a").refusalOf({ type: "remove", name: "c" })?.reason).toBe("CHANGING");
+  expect(node("a").refusalOf({ type: "add", name: "d" })?.reason).toBe("CHANGING");
+  request("a", { type: "remove", name: "d" });
+  talk("abd");
+  expect(node("b").state.epoch).toEqual(unchanged);
+});
+
+test("adding the node that leaves aborts its removal, so that a dead member can be removed", () => {
+  const { node, talk, request, lose } = ring();
+  const sync = (names: string): void => {
+    talk(names);
+    const epoch = node("a").state.epoch?.number ?? 0;
+    for (const name of names) node(name).handle({ type: "synced", epoch }, 0);
+    talk(names);
+  };
+  request("a", { type: "add", name: "d" });
+  for (const _ of [2, 3]) sync("abcd");
+  request("a", { type: "remove", name: "d" });
+  sync("abd");
+  for (const name of "abd") lose(name, "c");
+  request("a", { type: "add", name: "d" });
+  sync("abd");
+  request("a", { type: "remove", name: "c" });
+  sync("abd");
+  expect(node("d").state.epoch?.members.map(({ nodeId }) => nodeId)).toEqual([..."abd"]);
+});
