@@ -51,6 +51,8 @@ export const problemCodes = [
   "RELIEF_PODS_SHARE_NODE",
   /** All relief pods of a SessionTier, or two of `spillway run`, lost their sessions lately. */
   "SESSIONS_LOST",
+  /** The certificate of a node of `spillway run` expires within 30 days, or has expired. */
+  "CERTIFICATE_ENDS",
   /** Two sidecars cannot connect, so a queue has fewer providers. */
   "PEER_NOT_CONNECTED",
   /** A sidecar does not answer, or has no configuration yet. */

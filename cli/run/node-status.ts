@@ -27,7 +27,12 @@ export interface NodeStatus extends Omit<WorkStatus, "problems">, ProblemLists {
 }
 
 const timeoutMs = 5_000;
-const readiness = z.object({ reasons: z.array(z.string()) });
+const readiness = z.object({
+  reasons: z.array(z.string()),
+  certificateNotAfterMs: z.number().optional(),
+});
+/** Nothing renews the certificate of a node, so a person needs time. */
+const expiryWarningMs = 30 * 86_400_000;
 
 /** @throws {LocalError} `NODE_FILE_INVALID`, `NOT_RUNNING`. */
 export async function nodeEndpoint(file: string, ownCommand: string): Promise<OpsEndpoint> {
@@ -58,7 +63,9 @@ export async function reportedNodeStatus(
 ): Promise<NodeStatus> {
   const { name } = endpoint;
   const ready = await endpoint.request({ method: "GET", path: "/v1/readiness", timeoutMs });
-  const reasons = readiness.safeParse(ready.ok && ready.body).data?.reasons ?? [];
+  const { reasons = [], certificateNotAfterMs = Infinity } =
+    readiness.safeParse(ready.ok && ready.body).data ?? {};
+  const leftMs = certificateNotAfterMs - Date.now();
   const rings = await fetchRings(endpoint);
   const { problems, ...work } = workStatus([{ ...endpoint, report }], file);
   return {
@@ -69,23 +76,45 @@ export async function reportedNodeStatus(
       ...(report.ok
         ? []
         : [problem("SIDECAR_SILENT", `${name} does not answer: ${report.reason}`)]),
+      ...(leftMs < expiryWarningMs
+        ? [certificateProblem(name, certificateNotAfterMs, leftMs)]
+        : []),
       ...reasons.map((it) => problem("SIDECAR_NOT_READY", `${name} is not ready: ${it}`)),
-      ...rings.flatMap(ringProblems),
+      // Without a certificate it reaches nobody, which says nothing about the others.
+      ...(leftMs > 0 ? rings.flatMap((it) => ringProblems(it, file)) : []),
       ...problems,
     ]),
   };
 }
 
-function ringProblems({ tier, members, lossAgeMs = Infinity }: Ring): Problem[] {
-  const problems = members.flatMap(({ name, state }) => {
+function certificateProblem(name: string, notAfterMs: number, leftMs: number): Problem {
+  const when = `${leftMs > 0 ? "expires" : "expired"} at ${new Date(notAfterMs).toISOString()}`;
+  const text =
+    `The certificate of ${name} ${when}, and so may those that were made with it. A node without ` +
+    "one reaches no other. Renew all with `spillway certs FOLDER`, and copy them to their " +
+    "machines. Running nodes take them, and keep their data";
+  return problem("CERTIFICATE_ENDS", text);
+}
+
+function ringProblems({ tier, members, lossAgeMs = Infinity }: Ring, file: string): Problem[] {
+  const changing = members.find(({ change }) => change !== undefined);
+  const undo = `spillway ring ${changing?.change === "joining" ? "remove" : "add"} --tier ${tier} ${file}`;
+  const abort =
+    changing && `. The change of the members waits for it. To abort that: ${undo} ${changing.name}`;
+  const problems = members.flatMap(({ name, state, change }) => {
     const member = `The member ${name} of the SessionTier ${tier}`;
+    const waits = change === "leaving" ? "" : (abort ?? "");
     if (state === "inSync") return [];
+    // It may run, with all of its sessions, and only lack a valid certificate.
     return state === "unreachable"
       ? problem(
           "SIDECAR_SILENT",
-          `${member} does not answer. Start it, if need be with an empty folder`,
+          `${member} does not answer. Start it, or see its own status: its certificate may have expired${waits}`,
         )
-      : problem("SIDECAR_NOT_READY", `${member} is not in sync. If that lasts, see its own status`);
+      : problem(
+          "SIDECAR_NOT_READY",
+          `${member} is not in sync. If that lasts, see its own status${waits}`,
+        );
   });
   const loss =
     `Two members of the SessionTier ${tier} lost their stores in the last hour, as in a power cut. ` +

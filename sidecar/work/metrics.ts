@@ -200,6 +200,12 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
     help: "Other sidecars to which this one is connected.",
     labels: [],
   },
+  certificateExpiry: {
+    kind: "gauge",
+    name: "spillway_certificate_file_expiry_timestamp_seconds",
+    help: "When the certificate in use expires, in seconds since 1970. Only if it comes from a file, which no operator renews.",
+    labels: ["file"],
+  },
   peersRefused: {
     kind: "counter",
     name: "spillway_peers_refused_total",

@@ -32,8 +32,8 @@ export class StandaloneNodes {
     const nodes = new StandaloneNodes();
     mkdirSync(nodes.path("node_modules"));
     symlinkSync(repository, nodes.path("node_modules/spillway"));
-    await makeCertificates(nodes.folder, names, { days: 1 }, Date.now());
-    await makeCertificates(nodes.folder, ["web"], { days: 1, service: true }, Date.now());
+    await makeCertificates(nodes.folder, names, { days: 365 }, Date.now());
+    await makeCertificates(nodes.folder, ["web"], { days: 365, service: true }, Date.now());
     for (const name of names) nodes.ports.set(name, await reservePort());
     for (const name of names) nodes.writeNode(name);
     nodes.writeTier(spec);

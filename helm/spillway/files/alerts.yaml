@@ -215,6 +215,7 @@ groups:
           count by (namespace) (
             spillway_control_certificate_expiry_timestamp_seconds - time() < 12 * 3600
             and spillway_control_certificate_expiry_timestamp_seconds offset 15m
+            or spillway_certificate_file_expiry_timestamp_seconds - time() < 30 * 86400
           ) > 0
         for: 5m
         labels:
@@ -224,13 +225,14 @@ groups:
           description: >-
             {{ $value | humanize }} sidecars in namespace {{ $labels.namespace }} have no certificate, or one that
             expires within 12 hours. They are older than 15 minutes. A certificate is valid for 24 hours and is
-            renewed when 16 are left.
+            renewed when 16 are left. Without Kubernetes, it fires 30 days before, and you must renew them.
           runbook_url: docs/runbooks/certificate-not-renewed.md
 
       - alert: SpillwayCertificateEndsSoon
         expr: >-
           min by (namespace) (
             spillway_control_certificate_expiry_timestamp_seconds > 0
+            or spillway_certificate_file_expiry_timestamp_seconds
           ) - time() < 4 * 3600
         for: 5m
         labels:

@@ -152,6 +152,24 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 30m
 
+  - name: SpillwayCertificateNotRenewed fires 30 days before a certificate file expires, and no earlier
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x60
+      - series: spillway_certificate_file_expiry_timestamp_seconds{namespace="shop",file="a.pem"}
+        values: 2505600x60
+      - series: spillway_certificate_file_expiry_timestamp_seconds{namespace="lab",file="b.pem"}
+        values: 2678400x60
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 30m
+        exp_samples:
+          - labels: >-
+              ALERTS{alertname="SpillwayCertificateNotRenewed",alertstate="firing",severity="warning",
+              namespace="shop"}
+            value: 1
+
   - name: SpillwayCertificateEndsSoon fires below 4 hours
     interval: 1m
     input_series:

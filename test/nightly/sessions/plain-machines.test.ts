@@ -15,6 +15,8 @@ import { makeCertificates } from "../../../cli/commands/certs-command.ts";
 import { apiVersion } from "../../../resources/index.ts";
 import { type RelayOptions, SessionCacheManager } from "../../../sidecar/sdk/index.ts";
 import { eventually } from "../../support/eventually.ts";
+import { reservePort } from "../../support/ports.ts";
+import { socketCall } from "../../support/socket-client.ts";
 import {
   members,
   StandaloneNodes,
@@ -129,6 +131,58 @@ test("a lone node names its peers, locks its folder, and loads a renewed certifi
     { intervalMs: 250 },
   );
   expect(await nodes.stop(["r1"], "SIGTERM")).toEqual([0]);
+});
+
+test("status and a metric announce the end of a certificate, and a renewal heals the ring", async () => {
+  const nodes = await StandaloneNodes.create();
+  const admin = `127.0.0.1:${await reservePort()}`;
+  nodes.writeNode("r1", { admin });
+  await nodes.startRing();
+  const statusAt = async (name: string) => (await nodes.cli(`status --json ${name}.yaml`)).output;
+  const says = (name: string, pattern: RegExp) =>
+    eventually(async () => pattern.exec(await statusAt(name))?.input, { intervalMs: 500 });
+  expect(await statusAt("r1")).not.toContain("CERTIFICATE_ENDS");
+
+  await makeCertificates(nodes.folder, ["r1"], { days: 29 }, Date.now());
+  expect(await says("r1", /CERTIFICATE_ENDS/)).toContain("spillway certs");
+  const { validToDate } = new X509Certificate(readFileSync(nodes.path("r1.pem")));
+  expect(await (await fetch(`http://${admin}/metrics`)).text()).toContain(
+    `expiry_timestamp_seconds{file="r1.pem"} ${validToDate.getTime() / 1_000}`,
+  );
+
+  // A connection lasts as long as the certificates with which it began.
+  await nodes.stop(["r1"], "SIGTERM");
+  await makeCertificates(nodes.folder, ["r1"], { days: 1 }, Date.now() - 86_400_000 + 20_000);
+  await nodes.start(["r1"]);
+  const afterwards = [await says("r1", /r1 expired at/), await says("r2", /r1 .* does not answer/)];
+  expect(afterwards.join()).not.toMatch(/empty/);
+  await makeCertificates(nodes.folder, ["r1"], { days: 365 }, Date.now());
+  await says("r1", /"problems": \[\]/);
+});
+
+test("status names the dead member that a change waits for, and the command that aborts it", async () => {
+  const nodes = await StandaloneNodes.create([...members, "r4"]);
+  await nodes.start(["r4"]);
+  await nodes.startRing();
+  const sessions = open(relayOf(nodes));
+  await sessions.set("ann", "signed in");
+  const change = (type: string, name: string) => {
+    const body = JSON.stringify({ type, names: [name] });
+    const headers = { "content-type": "application/json" };
+    const call = { method: "POST", path: "/v1/rings/logins/changes", headers, body };
+    return socketCall(nodes.path("r1/ops.sock"), call);
+  };
+  // The others notice only after the change has begun.
+  nodes.node("r3").child.kill("SIGSTOP");
+  const adding = change("add", "r4");
+  const command = await eventually(async () => {
+    const { output } = await nodes.cli("status r1.yaml");
+    return /r3 .* does not answer.*spillway (ring remove .* r4)/.exec(output)?.[1];
+  });
+  expect((await change("remove", "r3")).text).toMatch(/waits for r3.*remove r4/);
+  expect(await nodes.cli(command)).toMatchObject({ code: 0 });
+  expect((await adding).text).toContain("aborted");
+  expect(String(await eventually(() => sessions.get("ann")))).toBe("signed in");
 });
 
 test("sessions survive an empty disk, a stop of all members, and two empty disks", async () => {

@@ -74,9 +74,12 @@ export const injectionSituations: readonly Situation[] = [
   {
     name: "expiring",
     what: "Certificates of sidecars expire within hours. Without one, a sidecar cannot connect to others.",
-    says: { alert: "SpillwayCertificateEndsSoon" },
-    next: "Read the log of such a sidecar now. It says why the operator refuses it or cannot be reached.",
-    reproducedBy: "promtool",
+    says: { status: ["CERTIFICATE_ENDS", "spillway certs"], alert: "SpillwayCertificateEndsSoon" },
+    next: "Read the log of such a sidecar now. It says why the operator refuses it or cannot be reached. Without Kubernetes, `status` warns 30 days before, and you renew them.",
+    reproducedBy: {
+      file: "test/nightly/sessions/plain-machines.test.ts",
+      test: "status and a metric announce the end of a certificate, and a renewal heals the ring",
+    },
   },
   {
     name: "outdated",
