@@ -10,7 +10,7 @@
 export const conditionTypes = {
   Accepted: "The spec is valid. The messages of its contract, if it has one, were found.",
   Ready:
-    "At least one selected sidecar uses this generation of the spec. For a Capability, an application also takes items, or there is no work and the providers are scaled to zero. For a SessionTier with `relief`, at most one relief pod is missing, so every partition has a primary.",
+    "At least one selected sidecar uses this generation of the spec. For a Capability, an application also takes items, or there is no work and the providers are scaled to zero. For a SessionTier with `relief`, at most one relief pod is missing, so every partition has a primary, and a front reaches them.",
   Progressing: "A change is under way: sidecars get new settings, or a target is being scaled.",
   Degraded: "It works, but not as well as the spec asks for. The reason says what is missing.",
   Redundant:
@@ -40,7 +40,9 @@ export const conditionReasons = {
   ReliefPodsStuck:
     "Relief pods are still terminating a minute after their grace period, usually because their node is dead. The operator does not replace them, because they have claims or another relief pod is missing too. Switch their nodes off, then run the command in the message.",
   TooFewMachines:
-    "Some relief pods share a node, so its loss would take two or all three replicas of some sessions. Add a node. If one is free already, `spillway status` says which pod to move.",
+    "Some relief pods share a node, so its loss would take two or all three replicas of some sessions. Add a node. If one is free, the operator moves a pod there. If that has failed, the message says why.",
+  ReliefUnreachable:
+    "The relief pods of a SessionTier are ready, but no front gets their responses. Reads and writes fail with `SESSIONS_AWAY`. Check the NetworkPolicies of the namespace, and read the logs of the fronts' sidecars.",
   ValkeyAway:
     "Some of the pods that connect a SessionTier to Valkey do not run, or cannot reach it. If two or more are missing, reads and writes fail. Look at the pods that the message names. Then check the address, the Secret and the network policies.",
   RelaysMissing:
@@ -68,7 +70,7 @@ export const conditionReasons = {
   ReportsStale:
     "Selected sidecars have stopped reporting. Look at the pods, and whether they can reach the operator.",
   AuthorityReplaced:
-    "The operator has a new certificate authority. The pods that the message names do not trust it yet, so their sidecars cannot connect. Run the commands in the message. docs/upgrade.md has more.",
+    "The operator has a new certificate authority. The pods that the message names do not trust it yet, so their sidecars cannot connect. The message says what is lost with them, and has the commands. docs/upgrade.md has more.",
   NoProviders:
     "No provider is connected. Start pods that do this work: a Capability with the same contract must select them.",
   ApplicationNotAccepting:

@@ -5,6 +5,7 @@ import {
   leases,
   resourceType,
 } from "../../operator/kubernetes/index.ts";
+import type { NodeFields, Taint } from "../../operator/manifests/index.ts";
 import { apiGroup, type Condition, type Selector } from "../../resources/index.ts";
 import type { InstalledBinding, InstalledPolicy } from "./check/policy-checks.ts";
 
@@ -36,20 +37,7 @@ export interface Pod extends ApiObject {
   };
 }
 
-/** A taint of a node, or the taint that a toleration names. */
-export interface Taint {
-  readonly key?: string;
-  readonly value?: string;
-  readonly effect?: string;
-}
-
-/** Source: Kubernetes API, `core/v1` Node. */
-export interface KubernetesNode extends ApiObject {
-  readonly spec?: { readonly unschedulable?: boolean; readonly taints?: readonly Taint[] };
-  readonly status?: {
-    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
-  };
-}
+export type KubernetesNode = ApiObject & NodeFields;
 
 export interface ContainerStatus {
   readonly name: string;

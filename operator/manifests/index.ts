@@ -26,7 +26,14 @@ export { enforcedPolicy, isOperator } from "./validating-policy.ts";
 export { deputyPolicy, operatorPodPolicy } from "./policies.ts";
 export { type InjectionMode, injectionModes, ownObjects } from "./own-objects.ts";
 export { operatorAccess, type AccessOptions } from "./roles.ts";
-export { restartCommand } from "./restart-command.ts";
+export { replaceCommand, restartCommand } from "./restart-command.ts";
+export {
+  admits,
+  type NodeFields,
+  schedulable,
+  type SchedulableNode,
+  type Taint,
+} from "./node-fit.ts";
 export {
   discoveryAgentRules,
   discoveryAgentWatchRules,

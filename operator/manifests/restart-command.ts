@@ -1,3 +1,5 @@
+import { labels as ownLabels } from "./labels.ts";
+
 /** The fields of a pod's metadata that identify its controller. */
 export interface OwnedPod {
   readonly name: string;
@@ -28,4 +30,17 @@ export function restartCommand(pod: OwnedPod): string {
     return `kubectl rollout restart ${owner.kind.toLowerCase()}/${owner.name} -n ${namespace}`;
   }
   return `create pod ${namespace}/${name} again`;
+}
+
+/**
+ * The command for a pod that its successors cannot talk to. A new relief pod or dedicated pod is
+ * ready only when it has reached the others, so these must end together.
+ */
+export function replaceCommand(pod: OwnedPod): string {
+  const { namespace = "", labels = {}, ownerReferences = [] } = pod;
+  const label = [ownLabels.relief, ownLabels.queue].find((it) => dnsName.test(labels[it] ?? ""));
+  if (label === undefined) return restartCommand(pod);
+  // The operator creates a Deployment again. A StatefulSet would take its disks along.
+  const kind = ownerReferences.some((it) => it.kind === "ReplicaSet") ? "deployment" : "pod";
+  return `kubectl delete ${kind} -n ${namespace} -l ${label}=${labels[label] ?? ""}`;
 }

@@ -54,10 +54,12 @@ export const clusterRules: readonly PolicyRule[] = [
 
 /**
  * Added to `watchedRules` if the operator watches all namespaces. A list is its only way to learn
- * which namespaces opted in. It does not read the others.
+ * which namespaces opted in, and whether a node is free for a relief pod.
  */
 export const everyNamespaceRules: readonly PolicyRule[] = [
-  { apiGroups: [""], resources: ["namespaces"], verbs: ["list"] },
+  { apiGroups: [""], resources: ["namespaces", "nodes"], verbs: ["list"] },
+  // Only for relief pods, which operatorDeletionPolicy enforces.
+  { apiGroups: [""], resources: ["pods/eviction"], verbs: ["create"] },
 ];
 
 /** Lets the operator read whether a watched namespace opted in. A Role covers only its own. */

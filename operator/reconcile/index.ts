@@ -14,6 +14,7 @@ export type { ObservedDedicatedPods } from "./demand/dedicated-pods.ts";
 export { reconcileDemand } from "./demand/demand.ts";
 export { failoverEvents, lossOfTerm } from "./demand/replicated-demand.ts";
 export { isChangingZone, type ReliefPod, nextRing, type Ring, initialRing } from "./tier/ring.ts";
+export { describeFailedMove, type Move, Spreading } from "./tier/spreading.ts";
 export { type StuckPods, stuckReliefPods } from "./tier/stuck-relief-pods.ts";
 export { type ObservedRelays, reconcileTier } from "./tier/session-tier.ts";
 export { parseLabelSelector } from "./label-selector.ts";

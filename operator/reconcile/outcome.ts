@@ -35,6 +35,10 @@ export const eventReasons = {
     "The primary and the backup of a replicated queue have both ended, and the primary did not report an empty queue when it stopped.",
   ReliefPodReplaced:
     "The operator deleted a relief pod by force, because its node did not confirm that it had stopped.",
+  ReliefPodEvicted:
+    "The operator evicted a relief pod that shared its node, because another node is free.",
+  ReliefPodNotMoved:
+    "An evicted relief pod shares a node again, so the operator has stopped moving it.",
   SessionsLost: "All relief pods of a SessionTier came back without their sessions.",
 } as const;
 

@@ -40,20 +40,32 @@ export function notApplied(it: Survey<unknown>, selector: Selector): ConditionVa
 const maxCommands = 3;
 
 /** Why sidecars are lost. Those that can never reconnect by themselves take precedence. */
-function lossOf({ lost }: Survey<unknown>): Pick<ConditionValue, "reason" | "message"> {
-  const withOldCa = lost.filter(({ restart }) => restart !== undefined);
-  if (withOldCa.length === 0) {
-    return {
-      reason: "ReportsStale",
-      message: `Stopped reporting: ${formatPodNames(lost)}. Look at the pods, and whether they can reach the operator.`,
-    };
-  }
-  const commands = [...new Set(withOldCa.map(({ restart }) => restart))].sort();
+function lossOf(it: Survey<unknown>): Pick<ConditionValue, "reason" | "message"> {
+  const message = `Stopped reporting: ${formatPodNames(it.lost)}. Look at the pods, and whether they can reach the operator.`;
+  return authorityReplaced(it.lost) ?? { reason: "ReportsStale", message };
+}
+
+/** A pod, as far as a message names it. */
+interface NamedPod extends Pick<SelectedPod<unknown>, "restart"> {
+  readonly pod: { readonly name: string };
+}
+
+/**
+ * Names the pods that trust only a replaced CA, if there are any.
+ * @param atStake sentences about what their replacement loses.
+ */
+export function authorityReplaced(
+  pods: readonly NamedPod[],
+  atStake?: string,
+): Pick<ConditionValue, "reason" | "message"> | undefined {
+  const withOldCa = pods.filter(({ restart }) => restart !== undefined);
+  if (withOldCa.length === 0) return undefined;
+  const commands = [...new Set(withOldCa.map(({ restart = "" }) => restart))].sort();
   const more = commands.length > maxCommands ? "; and more" : "";
   const message =
     "The certificate authority was replaced, but these sidecars still trust the old one: " +
-    `${formatPodNames(withOldCa)}. Replace the pods: ${commands.slice(0, maxCommands).join("; ")}${more} ` +
-    "(docs/upgrade.md).";
+    `${formatPodNames(withOldCa)}. ${atStake === undefined ? "" : `${atStake} `}` +
+    `Replace the pods: ${commands.slice(0, maxCommands).join("; ")}${more} (docs/upgrade.md).`;
   return { reason: "AuthorityReplaced", message };
 }
 
@@ -144,7 +156,7 @@ export function sidecarsMissing(it: Survey<unknown>): ConditionValue | undefined
 const maxNamedPods = 3;
 
 /** `pod a`, `pods a, b` or `pods a, b, c and more`. A count would change too often. */
-export function formatPodNames(pods: readonly SelectedPod<unknown>[]): string {
+export function formatPodNames(pods: readonly NamedPod[]): string {
   const names = pods.map(({ pod }) => pod.name).sort();
   const shown = names.slice(0, maxNamedPods).join(", ");
   const rest = names.length > maxNamedPods ? " and more" : "";

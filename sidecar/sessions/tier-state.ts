@@ -35,6 +35,8 @@ export interface TierState {
   readonly evictions: number;
   /** Only for a relief pod: the epoch in which it is fully in sync, if there is one. */
   readonly syncedEpoch?: number | undefined;
+  /** Only for a front: too few relief pods have responded for longer than a failover takes. */
+  readonly isUnavailable?: boolean;
   /** Only a relief pod has them. */
   readonly stats?: ReliefStats | undefined;
   /** Only for a relay: the channels of fronts that it forwards. */

@@ -208,7 +208,11 @@ function sharedOptionsOf(
 }
 
 /** A pod stays ready without its Redis listener, so the resource's status must tell. */
-function stateOf({ host: { state }, redis }: Front): TierState | undefined {
+function stateOf({ host, shared, redis }: Front): TierState | undefined {
+  const state = host.state && {
+    ...host.state,
+    ...(shared?.isUnavailable && { isUnavailable: true }),
+  };
   const message = redis?.problem;
   if (state === undefined || message === undefined) return state;
   return { refused: { code: "REFUSED", message }, ...state };

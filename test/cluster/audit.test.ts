@@ -251,8 +251,12 @@ async function applyTier(): Promise<void> {
   await eventually(() => cluster.admin.api.get(`${sets}/${String(tier.metadata.name)}-relief`));
 }
 
-/** Starts the relief pods, and deletes one, which stays as on a dead node. @returns its uid. */
-async function loseReliefPod(): Promise<string> {
+/**
+ * Starts the relief pods, two on one node. The operator evicts one if it may. That one is deleted,
+ * and stays as on a dead node.
+ * @returns its uid.
+ */
+async function loseReliefPod({ duties }: Mode): Promise<string> {
   const { api } = cluster.admin;
   const path = `/api/v1/namespaces/${namespace}/pods`;
   const [tier] = await api.list(collection(namespace, "sessiontiers"));
@@ -260,7 +264,7 @@ async function loseReliefPod(): Promise<string> {
   for (const index of [0, 1, 2]) {
     const name = `${tier?.metadata.name}-relief-${index}`;
     const { uid = "" } = (await eventually(() => api.get(`${path}/${name}`))).metadata;
-    const target = { kind: "Node", name: `node-${index}` };
+    const target = { kind: "Node", name: `node-${Math.min(index, 1)}` };
     await api.create(`${path}/${name}/binding`, { kind: "Binding", metadata: { name }, target });
     const pod = { namespace, name, uid, serviceAccount: "default" };
     await runPod(api, pod);
@@ -268,7 +272,17 @@ async function loseReliefPod(): Promise<string> {
     sidecars.set(uid, sidecar);
     reliefs.push(sidecar);
   }
-  const { pod } = reliefs[0] ?? expect.fail("no relief pod");
+  if (duties.watchNamespaces === undefined) {
+    for (const name of ["node-1", "node-2"]) {
+      const status = { conditions: [{ type: "Ready", status: "True" }] };
+      await api.create("/api/v1/nodes", { kind: "Node", metadata: { name }, status });
+      await api.merge(`/api/v1/nodes/${name}`, { spec: { taints: null } });
+    }
+    const evictions = () =>
+      cluster.audit.read(({ requestURI }) => requestURI.endsWith("/eviction"));
+    await eventually(() => evictions().length > 0, { timeoutMs: 120_000, intervalMs: 500 });
+  }
+  const { pod } = reliefs[2] ?? expect.fail("no relief pod");
   await terminatePod(api, pod);
   return pod.uid;
 }
@@ -289,7 +303,7 @@ async function provokeAll(mode: Mode): Promise<void> {
   await applyRoutes();
   await applyElsewhere();
   await applyTier();
-  const stuck = await loseReliefPod();
+  const stuck = await loseReliefPod(mode);
   const pod = await createPod(cluster.admin.api, {
     namespace,
     name: "web-0",

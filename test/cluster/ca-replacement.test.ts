@@ -186,7 +186,7 @@ async function namedWithRemedy(pod: string): Promise<void> {
     },
     { ...waiting, what: "the condition" },
   );
-  expect(message).toContain(`pod ${pod}. Replace the pods: create pod shop/${pod} again`);
+  expect(message).toContain(`Replace the pods: create pod shop/${pod} again`);
   const cli = join(repository, "dist/cli/main.js");
   const args = [cli, "check", "--kubeconfig", cluster.admin.kubeconfig];
   const checked = spawnSync(process.execPath, args, { encoding: "utf8" });

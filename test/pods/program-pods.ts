@@ -35,6 +35,8 @@ export interface ProgramPod {
   readonly securityContext?: object;
   /** @default Always */
   readonly restartPolicy?: "Never" | "Always";
+  /** Of each container. @default 128Mi */
+  readonly memoryLimit?: string;
   /** @default 30 */
   readonly graceSeconds?: number;
 }
@@ -90,7 +92,7 @@ export function apply(namespace: string, items: readonly object[]): void {
   kubectl(["-n", namespace, "apply", "-f", "-"], { input: JSON.stringify(list) });
 }
 
-function container(name: string, { env = {} }: ProgramPod): object {
+function container(name: string, { env = {}, memoryLimit = "128Mi" }: ProgramPod): object {
   return {
     name,
     image: programImage,
@@ -99,7 +101,7 @@ function container(name: string, { env = {} }: ProgramPod): object {
       { name: "NODE_NO_WARNINGS", value: "1" },
       ...Object.entries(env).map(([key, value]) => ({ name: key, value })),
     ],
-    resources: { requests: { cpu: "5m", memory: "48Mi" }, limits: { memory: "128Mi" } },
+    resources: { requests: { cpu: "5m", memory: "48Mi" }, limits: { memory: memoryLimit } },
     securityContext: restricted,
     volumeMounts: [
       { name: "programs", mountPath: "/programs", readOnly: true },

@@ -426,6 +426,12 @@ export const deploymentDeletionRefusal: PolicyRefusal = {
   says: "the operator may delete only Deployments that have the label spillway.dev/relay",
 };
 
+/** With the right to evict pods one could stop any application. */
+export const evictionRefusal: PolicyRefusal = {
+  name: "the eviction of another pod, or one without a grace period",
+  says: "the operator may evict only pods that are named like relief pods, with their full grace period, and none in kube-system or in its own namespace",
+};
+
 /** A pod that the operator would delete. */
 export interface RefusedDeletion extends PolicyRefusal {
   /** How it differs from a relief pod without a claim that is terminating. */

@@ -21,6 +21,7 @@ import { table } from "./page-table.ts";
 import {
   configMapRefusals,
   deletionRefusals,
+  evictionRefusal,
   deploymentDeletionRefusal,
   deputyRefusals,
   networkRefusals,
@@ -235,10 +236,10 @@ for these pods (\`${refusingPolicies.network}\`):
 
 ${policyTable(networkRefusals)}
 
-It may delete pods only to replace a relief pod on a dead node, and Deployments only to remove relay pods
-(\`${refusingPolicies.deletions}\`):
+It may delete pods only to replace a relief pod on a dead node, and Deployments only to remove relay pods. It may evict
+only relief pods (\`${refusingPolicies.deletions}\`):
 
-${policyTable([...deletionRefusals, deploymentDeletionRefusal])}
+${policyTable([...deletionRefusals, deploymentDeletionRefusal, evictionRefusal])}
 
 ## Pods and templates of pods
 

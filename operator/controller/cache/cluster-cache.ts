@@ -30,7 +30,7 @@ import { Caches, type CachesComponents } from "./caches.ts";
 import { type CachedPod, isReady, reliefTierOf } from "./cluster-objects.ts";
 import { caFingerprints } from "../trust/injected-trust.ts";
 import { type RemovedPod, RemovedPods } from "./removed-pods.ts";
-import { doesSelect, observedPod, servedTierOf } from "./pod-view.ts";
+import { dedicatedDemandOf, doesSelect, observedPod, servedTierOf } from "./pod-view.ts";
 import type { Sidecars } from "../ports.ts";
 import { byUid, type PodState, reportedOf } from "./reported.ts";
 import type { TargetRef } from "./scale-client.ts";
@@ -227,8 +227,17 @@ export class ClusterCache extends Caches {
       const deletion = end === undefined ? undefined : { uid, graceEndsAtMs: Date.parse(end) };
       const nodeName = cached.spec?.nodeName;
       const zone = cached.metadata.labels?.[zoneLabel];
-      return { pod, isReady: isReady(cached), deletion, stored, start, nodeName, zone };
+      const restart = this.#restartOf(cached);
+      const observed = { pod, uid, deletion, stored, start, nodeName, zone, restart };
+      return { ...observed, isReady: isReady(cached) && restart === undefined };
     });
+  }
+
+  /** Whether a dedicated pod of a Demand trusts only a CA that has been replaced. */
+  hasDedicatedPodOfOldCa(demand: CachedDemand): boolean {
+    return this.podsSelectedBy(demand).some(
+      (it) => dedicatedDemandOf(it) !== undefined && this.#restartOf(it) !== undefined,
+    );
   }
 
   /** The relay pods that a tier has. It returns the same object until one changes. */
@@ -403,12 +412,19 @@ export class ClusterCache extends Caches {
   }
 
   #unreported(cached: CachedPod): Omit<SelectedPod<never>, "report"> {
-    const pod = observedPod(cached);
-    const { trust } = cached;
-    const currentCas = this.#currentCas();
-    if (trust === undefined || currentCas.length === 0) return { pod };
-    const isKnown = trust.cas.some((it) => currentCas.includes(it));
-    return isKnown ? { pod } : { pod, restart: trust.restart };
+    const [pod, restart] = [observedPod(cached), this.#restartOf(cached)];
+    return restart === undefined ? { pod } : { pod, restart };
+  }
+
+  /** The command that replaces a pod, if it stays and its sidecar trusts none of the CAs. */
+  #restartOf(cached: CachedPod): string | undefined {
+    const [{ trust }, currentCas] = [cached, this.#currentCas()];
+    if (currentCas.length === 0 || trust?.cas.some((it) => currentCas.includes(it)) !== false) {
+      return undefined;
+    }
+    // A sidecar that reports has got the CA from an earlier operator.
+    const [{ state }, { deleted, terminated }] = [this.#podState(cached), observedPod(cached)];
+    return deleted || terminated || (state && hasReported(state)) ? undefined : trust.restart;
   }
 
   /** Memoized for each bundle, because a new leader needs it for every pod. */

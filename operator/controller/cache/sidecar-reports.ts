@@ -103,6 +103,7 @@ function frontOf(report: TierReport): FrontReport {
     misses: Number(misses),
     evictions: Number(evictions),
     syncedEpoch: Number(syncedEpoch),
+    ...(report.isUnavailable && { isUnavailable: true }),
   };
 }
 

@@ -133,7 +133,8 @@ export interface WorkloadsComponents {
   readonly cluster: {
     readonly reliefSets: ScopedCache<CachedReliefSet>;
     readonly workloads: ReturnType<typeof workloadCaches>;
-    reliefPodsOf(tier: StoredMetadata): ReliefPod[];
+    reliefPodsOf(tier: Pick<StoredMetadata, "namespace" | "name" | "uid">): ReliefPod[];
+    hasDedicatedPodOfOldCa(demand: CachedDemand): boolean;
     nowMs(): number;
   };
   /** The settings for all sidecars. Undefined until they are loaded. */
@@ -157,7 +158,14 @@ const relayKey = (uid: string): string => `${uid}/relay`;
 
 const applyOptions = { fieldManager: fieldManagers.relief, force: true } as const;
 
-/** Applies the objects of relief pods, relay pods and dedicated pods when they differ. */
+/**
+ * Applies the objects of relief pods, relay pods and dedicated pods when they differ.
+ *
+ * Pods that trust only a replaced CA cannot talk to their successors. A rollout would stop at its
+ * first pod, and replacing all at once loses data, so that is left to a person (docs/upgrade.md).
+ * Until then a StatefulSet gets the new template with `OnDelete`. A Deployment has no such
+ * strategy, and is not changed.
+ */
 export class Workloads {
   readonly #components: WorkloadsComponents;
   readonly #written = new Map<string, Written>();
@@ -180,17 +188,20 @@ export class Workloads {
   }
 
   /** @throws {ApiError} if a write fails. */
-  async reconcileDemand({ metadata, cachedSpec }: CachedDemand): Promise<ReconcileResult> {
+  async reconcileDemand(demand: CachedDemand): Promise<ReconcileResult> {
+    const { metadata, cachedSpec } = demand;
     const { client, cluster } = this.#components;
     const [queue, settings] = [cachedSpec?.summary?.dedicated, this.#settings];
     if (queue === undefined) return {};
     if (settings === undefined) return { requeueAfterMs: settingsRetryMs };
-    const [workload, budget] = dedicatedObjects(metadata, queue, settings);
+    const isRolloutHeld = cluster.hasDedicatedPodOfOldCa(demand);
+    const [workload, budget] = dedicatedObjects(metadata, { ...queue, isRolloutHeld }, settings);
     const [type, cache] =
       workload.kind === statefulSets.kind
         ? [statefulSets, cluster.workloads.dedicatedSets]
         : [deployments, cluster.workloads.dedicatedDeployments];
     const existing = cache.get(`${metadata.namespace}/${workload.metadata.name}`);
+    if (isRolloutHeld && type === deployments && existing !== undefined) return {};
     const digest = digestOf([workload, budget]);
     if (this.#isApplied(metadata.uid, digest, existing)) return {};
     await client.apply(budgets, budget, applyOptions);
@@ -219,7 +230,8 @@ export class Workloads {
     if (ring.pods > (existing?.ring?.pods ?? Infinity)) this.#grownAtMs.set(uid, nowMs);
     const { memory, storage, isExternal, podOptions } = relief;
     const sizing = { memory, storage, isExternal, pods: ring.pods, ring: formatRing(ring) };
-    const tier = { namespace, name, uid, podOptions, ...sizing };
+    const isRolloutHeld = reliefPods.some(hasOldCa);
+    const tier = { namespace, name, uid, podOptions, isRolloutHeld, ...sizing };
     const [set, budget] = reliefObjects(tier, settings);
     const digest = digestOf([set, budget]);
     if (this.#isApplied(uid, digest, existing)) return {};
@@ -253,6 +265,7 @@ export class Workloads {
       return;
     }
     const tier = { namespace, name, uid, podOptions, replicas };
+    if (existing !== undefined && cluster.reliefPodsOf(tier).some(hasOldCa)) return;
     const deployment = relayDeployment(tier, settings);
     const digest = digestOf([deployment]);
     if (this.#isApplied(relayKey(uid), digest, existing)) return;
@@ -278,6 +291,10 @@ export class Workloads {
     this.#written.delete(relayKey(uid));
     this.#grownAtMs.delete(uid);
   }
+}
+
+function hasOldCa({ restart }: ReliefPod): boolean {
+  return restart !== undefined;
 }
 
 function digestOf(objects: readonly Manifest[]): string {

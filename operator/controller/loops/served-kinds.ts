@@ -24,6 +24,7 @@ import type { CachedDemand, CachedTier } from "../cache/cached-resource.ts";
 import { isReady } from "../cache/cluster-objects.ts";
 import type { LossGauges } from "./loss-gauges.ts";
 import { dedicatedDemandOf } from "../cache/pod-view.ts";
+import type { ReliefMover } from "./relief-mover.ts";
 import { keyOfStored } from "./resource-loop.ts";
 import type { ServedKind } from "./served-loop.ts";
 import type { TermLoop } from "../terms/term-loop.ts";
@@ -82,12 +83,14 @@ function dedicatedPodsOf(
   if (queue === undefined) return undefined;
   const own = cluster.podsSelectedBy(demand).filter((it) => dedicatedDemandOf(it) !== undefined);
   const ready = own.filter((it) => isReady(it) && it.metadata.deletionTimestamp === undefined);
-  return { workload: dedicatedWorkloadOf(demand.metadata, queue), ready: ready.length, error };
+  const workload = dedicatedWorkloadOf(demand.metadata, queue);
+  return { workload, ready: ready.length, hasOldCa: cluster.hasDedicatedPodOfOldCa(demand), error };
 }
 
 export function servedTiers(
   cluster: ClusterCache,
   gauges: LossGauges,
+  mover: Pick<ReliefMover, "observe"> | undefined,
 ): ServedKind<"SessionTier", SessionTier, SessionTierStatus, FrontReport> {
   return {
     find: (key) => cluster.tiers.get(key),
@@ -99,7 +102,8 @@ export function servedTiers(
       const cached = isShared ? cluster.tiers.get(keyOfStored(read.resource)) : undefined;
       const stuck = cached && stuckPodsOf(cluster, cached, nowMs);
       const relays = cached && relaysOf(cluster, cached);
-      const ofTier = { ...participants, stuck, usesValkey, relays };
+      const failedMove = cached && mover?.observe(cached).failedMove;
+      const ofTier = { ...participants, stuck, usesValkey, relays, failedMove };
       const outcome = reconcileTier(read, { ...observed, ...ofTier }, nowMs);
       gauges.set("sessions", read.resource.metadata, outcome.status.loss?.sessions ?? 0);
       return outcome;

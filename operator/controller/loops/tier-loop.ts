@@ -7,6 +7,7 @@ import { type CachedPod, pods as podType, reliefTierOf } from "../cache/cluster-
 import type { LossGauges } from "./loss-gauges.ts";
 import { servedTierOf } from "../cache/pod-view.ts";
 import type { Workloads } from "../cache/workloads.ts";
+import type { ReliefMover } from "./relief-mover.ts";
 import { requeue, isReconcilePaused, type LoopComponents, recordEvents } from "./resource-loop.ts";
 import { servedTiers, stuckPodsOf } from "./served-kinds.ts";
 import { ServedLoop } from "./served-loop.ts";
@@ -16,6 +17,8 @@ export interface TierLoopComponents extends LoopComponents<SessionTier, SessionT
   readonly client: Pick<ApiClient, "delete">;
   readonly workloads: Workloads;
   readonly lossGauges: LossGauges;
+  /** Undefined if the operator may not list nodes. */
+  readonly mover: ReliefMover | undefined;
 }
 
 /** The loop of SessionTiers. It works like that of Demands, and also manages their own pods. */
@@ -31,14 +34,14 @@ export class TierLoop {
   constructor(components: TierLoopComponents) {
     this.#components = components;
     this.#served = new ServedLoop(
-      servedTiers(components.cluster, components.lossGauges),
+      servedTiers(components.cluster, components.lossGauges, components.mover),
       components,
     );
   }
 
   /** @throws {ApiError} if a request fails. The key is then retried. */
   async reconcile(key: string, context: ReconcileContext): Promise<ReconcileResult> {
-    const { cluster, workloads } = this.#components;
+    const { cluster, workloads, mover } = this.#components;
     // Read the time first, so that a pod that the status does not call stuck yet causes a requeue.
     const nowMs = cluster.nowMs();
     const result = await this.#served.reconcile(key, context);
@@ -50,7 +53,8 @@ export class TierLoop {
     if (replace !== undefined) await this.#replace(tier, replace);
     const setResult = await workloads.reconcileTier(tier);
     const afterMs = [result, setResult].map((it) => it.requeueAfterMs ?? Infinity);
-    return requeue(...afterMs, changesAfterMs);
+    const searchAfterMs = (await mover?.reconcile(tier, context.signal)) ?? Infinity;
+    return requeue(...afterMs, changesAfterMs, searchAfterMs);
   }
 
   /** Deletes a relief pod by force, so that its StatefulSet creates it again on another node. */
@@ -97,6 +101,7 @@ export class TierLoop {
     this.#replaced.delete(metadata.uid);
     this.#components.lossGauges.forget(metadata);
     this.#components.workloads.forget(metadata);
+    this.#components.mover?.forget(metadata);
   }
 }
 

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { splitCertificates } from "../../../runtime/identity/pem.ts";
 import { sidecarName, trustBundleVariable } from "../../injection/index.ts";
-import { restartCommand } from "../../manifests/index.ts";
+import { replaceCommand } from "../../manifests/index.ts";
 import type { ApiObject } from "../../kubernetes/index.ts";
 
 interface Container {
@@ -46,5 +46,5 @@ export function injectedTrust({ metadata, spec }: InjectedPod): InjectedTrust | 
   const sidecar = containers.find(({ name }) => name === sidecarName);
   const bundle = sidecar?.env?.find(({ name }) => name === trustBundleVariable)?.value;
   if (bundle === undefined) return undefined;
-  return { cas: caFingerprints(bundle), restart: restartCommand(metadata) };
+  return { cas: caFingerprints(bundle), restart: replaceCommand(metadata) };
 }

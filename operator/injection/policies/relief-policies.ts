@@ -10,6 +10,7 @@ import {
   labels,
   type Manifest,
   type OperatorIdentity,
+  unscaledNamespaces,
 } from "../../manifests/index.ts";
 import { literal } from "../template/cel.ts";
 import { dedicatedObjects } from "../workloads/dedicated-set.ts";
@@ -324,7 +325,8 @@ export function operatorBudgetPolicy(operator: OperatorIdentity): Manifest[] {
 
 /**
  * The operator may delete only the Deployments of relay pods, and relief pods that are terminating
- * and have no volume claim.
+ * and have no volume claim. It may evict only relief pods. An eviction shows a policy no labels, so
+ * the name counts.
  */
 export function operatorDeletionPolicy(operator: OperatorIdentity): Manifest[] {
   const rule = { apiVersions: ["v1"], operations: ["DELETE"] } as const;
@@ -333,22 +335,34 @@ export function operatorDeletionPolicy(operator: OperatorIdentity): Manifest[] {
     "has(oldObject.metadata.deletionTimestamp)",
     "dyn(oldObject.spec).?volumes.orValue([]).all(v, !has(v.persistentVolumeClaim))",
   ].join(" && ");
+  const isMove = [
+    "request.name.matches('-relief-[0-9]+$')",
+    `!(request.namespace in [${unscaledNamespaces(operator.namespace).map(literal).join(", ")}])`,
+    "!dyn(object).?deleteOptions.?gracePeriodSeconds.hasValue()",
+  ].join(" && ");
   return enforcedPolicy({
     name: `operator-deletions.${apiGroup}`,
     resourceRules: [
       { apiGroups: [""], ...rule, resources: ["pods"] },
       { apiGroups: ["apps"], ...rule, resources: ["deployments"] },
+      { apiGroups: [""], ...rule, operations: ["CREATE"], resources: ["pods/eviction"] },
     ],
     matchConditions: [isOperator(operator)],
     validations: [
       {
-        expression: `request.resource.resource != 'pods' || (${isStuck})`,
+        expression: `request.operation != 'DELETE' || request.resource.resource != 'pods' || (${isStuck})`,
         message: `the operator may delete only pods that have the label ${labels.relief}, have no claim, and are terminating already`,
         reason: "Forbidden",
       },
       {
         expression: `request.resource.resource != 'deployments' || ${hasLabel("oldObject", labels.relay)}`,
         message: `the operator may delete only Deployments that have the label ${labels.relay}`,
+        reason: "Forbidden",
+      },
+      {
+        expression: `request.operation != 'CREATE' || (${isMove})`,
+        message:
+          "the operator may evict only pods that are named like relief pods, with their full grace period, and none in kube-system or in its own namespace",
         reason: "Forbidden",
       },
     ],

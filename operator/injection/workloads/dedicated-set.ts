@@ -14,6 +14,7 @@ import {
   type ManifestWithSpec,
   type NamedOwner,
   ownedBy,
+  podManagement,
   type PodRole,
   podTemplate,
   volumeClaims,
@@ -29,6 +30,8 @@ export interface DedicatedQueue {
   /** The size of each disk. Undefined if the queue is only in memory. */
   readonly storage: string | undefined;
   readonly podOptions: ReliefPodOptions | undefined;
+  /** In a StatefulSet, only pods that somebody deletes get the new template. @default false */
+  readonly isRolloutHeld?: boolean;
 }
 
 export function dedicatedWorkloadOf(demand: NamedOwner, { storage }: DedicatedQueue) {
@@ -61,7 +64,11 @@ export function dedicatedObjects(
   const ofKind: JsonObject =
     storage === undefined
       ? { strategy: { type: "RollingUpdate", rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } } }
-      : { serviceName: name, podManagementPolicy: "Parallel", ...volumeClaims(claimName, storage) };
+      : {
+          serviceName: name,
+          ...podManagement(queue.isRolloutHeld),
+          ...volumeClaims(claimName, storage),
+        };
   const spec = {
     replicas: dedicatedPodCount,
     selector: { matchLabels: roleLabels },

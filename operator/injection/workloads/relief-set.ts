@@ -12,6 +12,7 @@ import {
   type ManifestWithSpec,
   type NamedOwner,
   ownedBy,
+  podManagement,
   type PodRole,
   podTemplate,
   volumeClaims,
@@ -64,6 +65,8 @@ export interface SharedTier extends NamedOwner, ReliefStorage, ReliefPods {
   readonly namespace: string;
   /** `spec.relief.pods` of the tier. */
   readonly podOptions?: ReliefPodOptions | undefined;
+  /** Only pods that somebody deletes get the new template. @default false */
+  readonly isRolloutHeld?: boolean;
 }
 
 /** The StatefulSet of the relief pods, and their PodDisruptionBudget. */
@@ -93,7 +96,7 @@ export function reliefObjects(
         serviceName: name,
         selector: { matchLabels: roleLabels },
         template: podTemplate(role, settings),
-        podManagementPolicy: "Parallel",
+        ...podManagement(tier.isRolloutHeld),
         ...(storage === undefined ? {} : volumeClaims(sidecarMounts.sessions.name, storage)),
       },
     },

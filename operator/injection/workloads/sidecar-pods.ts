@@ -170,6 +170,16 @@ export function podTemplate(role: PodRole, settings: InjectionSettings): Json {
   };
 }
 
+/**
+ * The fields that say how the pods of a StatefulSet are started and replaced. The partition is the
+ * default, but server-side apply removes only what it has set, and `OnDelete` allows none.
+ */
+export function podManagement(isRolloutHeld = false): JsonObject {
+  const rolling = { type: "RollingUpdate", rollingUpdate: { partition: 0 } };
+  const updateStrategy = isRolloutHeld ? { type: "OnDelete" } : rolling;
+  return { podManagementPolicy: "Parallel", updateStrategy };
+}
+
 /** An owner reference. Kubernetes deletes an object when its owner is deleted. */
 export function ownedBy(type: Pick<Manifest, "apiVersion" | "kind">, { name, uid }: NamedOwner) {
   return { ownerReferences: [{ ...type, name, uid, controller: true, blockOwnerDeletion: false }] };

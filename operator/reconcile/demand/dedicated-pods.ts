@@ -6,6 +6,8 @@ export interface ObservedDedicatedPods {
   readonly workload: { readonly kind: "Deployment" | "StatefulSet"; readonly name: string };
   /** The pods that are ready, and are not being deleted. */
   readonly ready: number;
+  /** One of them trusts only a CA that has been replaced. */
+  readonly hasOldCa?: boolean;
   /** Why the API server has not taken the workload. */
   readonly error: string | undefined;
 }

@@ -16,7 +16,13 @@ import type {
 } from "../observed.ts";
 import { type ReplicatedQueue, replicatedQueueOf } from "./replicated-demand.ts";
 import { createReconciler } from "../served.ts";
-import { asExpected, notApplied, rollingOut, sidecarsMissing } from "../sidecar-conditions.ts";
+import {
+  asExpected,
+  authorityReplaced,
+  notApplied,
+  rollingOut,
+  sidecarsMissing,
+} from "../sidecar-conditions.ts";
 import type { Survey } from "../survey.ts";
 
 type Counts = Omit<DemandStatus, "conditions" | "observedGeneration" | "term">;
@@ -48,16 +54,18 @@ export const reconcileDemand = createReconciler<
     const replicated = replicatedOf(observed, nowMs);
     const input = { counts, refusal, paused, selector, supply, replicated, nowMs };
     const conditions = { ...computeConditions(surveyed, input), Redundant: replicated?.redundant };
-    const missing = observed.dedicated && dedicatedPodsMissing(observed.dedicated);
+    const replaced = oldCaOf(surveyed, observed);
+    const missing = replaced ?? (observed.dedicated && dedicatedPodsMissing(observed.dedicated));
     if (missing === undefined) return conditions;
     // The usual advice, to start more producers, would not help.
     const cause = { ...missing, status: "False" } as const;
-    const hasQueue = refusal !== undefined || replicated?.outage === undefined;
+    const isOut = replicated?.outage !== undefined || (replaced && surveyed.applied.length === 0);
+    const hasQueue = refusal !== undefined || isOut !== true;
     return {
       ...conditions,
       Ready: hasQueue ? conditions.Ready : cause,
       Redundant: conditions.Redundant?.status === "False" ? cause : conditions.Redundant,
-      Degraded: missing,
+      Degraded: { ...missing, status: "True" },
     };
   },
   statusOf: (counts, frame) => ({ ...counts, ...frame }),
@@ -67,6 +75,17 @@ export const reconcileDemand = createReconciler<
     return withItemLosses(outcome, queues, before);
   },
 });
+
+/** Names the pods that trust only a replaced CA, and what ends with them. */
+function oldCaOf({ unreported, settling }: Survey<QueueReport>, { dedicated }: ObservedDemand) {
+  if (settling) return undefined;
+  if (dedicated?.hasOldCa === false) return authorityReplaced(unreported);
+  const fate =
+    dedicated?.workload.kind === "StatefulSet"
+      ? "The items stay on the disks of the dedicated pods."
+      : "New pods cannot take their items over, so unfinished ones are lost, unless they are on a volume that outlives its pod. Let the old workers finish them first.";
+  return authorityReplaced(unreported, fate);
+}
 
 function replicatedOf({ replication, pods }: ObservedDemand, nowMs: number) {
   return replication && replicatedQueueOf(replication, pods, nowMs);

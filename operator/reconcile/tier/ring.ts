@@ -41,8 +41,12 @@ export type StoredSessions = Pick<FrontReport, "entries" | "capacity" | "syncedE
 /** A pod that stores the sessions of a tier, or is about to. */
 export interface ReliefPod {
   readonly pod: string;
-  /** The pod's `Ready` condition: it is in sync, votes, and its partitions have primaries. */
+  /** Absent if the pod does not exist. */
+  readonly uid?: string | undefined;
+  /** It is in sync, votes, and its partitions have primaries. False with `restart`. */
   readonly isReady: boolean;
+  /** The command that replaces it. Present if it trusts only a CA that has been replaced. */
+  readonly restart?: string | undefined;
   /** Present if the pod is being deleted. */
   readonly deletion?: { readonly uid: string; readonly graceEndsAtMs: number } | undefined;
   /** Absent if it has not reported. */

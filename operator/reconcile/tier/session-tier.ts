@@ -12,7 +12,14 @@ import {
   type Ring,
 } from "./ring.ts";
 import { createReconciler } from "../served.ts";
-import { asExpected, notApplied, rollingOut, sidecarsMissing } from "../sidecar-conditions.ts";
+import {
+  asExpected,
+  authorityReplaced,
+  notApplied,
+  rollingOut,
+  sidecarsMissing,
+} from "../sidecar-conditions.ts";
+import { describeFailedMove, type Move } from "./spreading.ts";
 import { type StuckPods, syncedEpochOf } from "./stuck-relief-pods.ts";
 import type { Survey } from "../survey.ts";
 
@@ -23,6 +30,8 @@ export interface ObservedTier extends Observed<FrontReport> {
   readonly ring?: Ring;
   /** Absent without `relief`. */
   readonly stuck?: StuckPods | undefined;
+  /** Present if the operator has stopped moving relief pods apart. */
+  readonly failedMove?: Move | undefined;
   /** The relief pods store the sessions in the user's Valkey. @default false */
   readonly usesValkey?: boolean;
   /** Absent without `relay`. */
@@ -57,17 +66,21 @@ export const reconcileTier = createReconciler<
     // New sessions are refused only if two of their owners are full.
     const full = (reliefPods ?? []).filter(isFull).length >= 2 ? storageFull : undefined;
     const served = reliefPods === undefined && surveyed.applied.length > 1 ? notShared : serving;
+    const replaced = oldCaOf(surveyed, reliefPods, read.ok ? read.resource.spec.relief : {});
+    const outage = unapplied ?? missing.ready ?? reliefUnreachable(surveyed);
     return {
-      Ready: refusal ?? unapplied ?? missing.ready ?? served,
+      Ready: refusal ?? (outage && { ...outage, ...replaced }) ?? served,
       Progressing: membershipChange(ring) ?? rollingOut(surveyed),
       Degraded:
         stuck?.degraded ??
+        (replaced && { status: "True", ...replaced }) ??
         sidecarsMissing(surveyed) ??
         full ??
         missing.degraded ??
         relaysMissing(relays) ??
         asExpected,
-      ...(reliefPods !== undefined && !usesValkey && { Redundant: redundancy(reliefPods) }),
+      ...(reliefPods !== undefined &&
+        !usesValkey && { Redundant: redundancy(reliefPods, observed.failedMove) }),
     };
   },
   statusOf: (counts, frame) => ({ ...counts, ...frame }),
@@ -94,7 +107,7 @@ function countsOf(
     }),
   };
   if (tables.length === 0 && active.length > 0) return pods;
-  const sum = (of: keyof FrontReport): number =>
+  const sum = (of: Exclude<keyof FrontReport, "isUnavailable">): number =>
     Math.min(
       maxSum,
       tables.reduce((total, table) => total + table[of], 0),
@@ -191,6 +204,30 @@ function missingPods(
   };
 }
 
+/** The relief pods may be ready and still be of no use, as behind a NetworkPolicy. */
+function reliefUnreachable({ applied }: Survey<FrontReport>): ConditionValue | undefined {
+  if (applied.some(({ report }) => report.part?.isUnavailable !== true)) return undefined;
+  const message =
+    "No front gets responses from enough relief pods, so reads and writes fail with SESSIONS_AWAY. Check that the fronts can reach the relief pods and relay pods, and read the logs of their sidecars.";
+  return { status: "False", reason: "ReliefUnreachable", message };
+}
+
+/** Names the fronts and relief pods that trust only a replaced CA, and what ends with them. */
+function oldCaOf(
+  { lost }: Survey<FrontReport>,
+  reliefPods: readonly ReliefPod[] | undefined,
+  relief: { readonly aging?: unknown; readonly valkey?: unknown } | undefined,
+) {
+  if (reliefPods === undefined) return authorityReplaced(lost, "Their sessions end with them.");
+  const own = reliefPods.map(({ pod: name, restart }) => ({ pod: { name }, restart }));
+  if (own.every(({ restart }) => restart === undefined)) return authorityReplaced(lost);
+  const fate =
+    (relief?.aging ?? relief?.valkey) === undefined
+      ? "All sessions are lost then, so everybody must sign in again."
+      : "The sessions stay, because they are not only in memory.";
+  return authorityReplaced([...own, ...lost], `The relief pods must end together. ${fate}`);
+}
+
 /** Missing relays never make a tier unready, because fronts can connect to the relief pods. */
 function relaysMissing(relays: ObservedRelays | undefined): ConditionValue | undefined {
   if (relays === undefined || relays.ready >= relays.desired) return undefined;
@@ -201,7 +238,7 @@ function relaysMissing(relays: ObservedRelays | undefined): ConditionValue | und
 }
 
 /** The condition `Redundant`: whether the tier survives the loss of any one pod or host. */
-function redundancy(reliefPods: readonly ReliefPod[]): ConditionValue {
+function redundancy(reliefPods: readonly ReliefPod[], failedMove?: Move): ConditionValue {
   const missing = notReady(reliefPods);
   const nodeNames = new Set(reliefPods.flatMap(({ nodeName }) => nodeName ?? []));
   if (missing.length > 0) {
@@ -210,7 +247,11 @@ function redundancy(reliefPods: readonly ReliefPod[]): ConditionValue {
   }
   // Replicas are placed without regard to nodes, so any two pods have some sessions in common.
   if (nodeNames.size >= Math.max(replicationFactor, reliefPods.length)) return redundant;
-  const message = `The ${String(reliefPods.length)} relief pods run only on ${[...nodeNames].join(" and ")}. If a node with several of them fails, sessions lose several replicas at once. Add a node, or run spillway status to see whether one is free.`;
+  const next =
+    failedMove === undefined
+      ? "Add a node, or run spillway status to see whether one is free."
+      : describeFailedMove(failedMove);
+  const message = `The ${String(reliefPods.length)} relief pods run only on ${[...nodeNames].join(" and ")}. If a node with several of them fails, sessions lose several replicas at once. ${next}`;
   return { status: "False", reason: "TooFewMachines", message };
 }
 

@@ -1,5 +1,6 @@
 /** What docs/install.md tells people to run, run as it stands there: no cluster is asked. */
 import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Json } from "../../support/manifests.ts";
 import { top } from "../../tidy/tree.ts";
@@ -79,4 +80,11 @@ test("all images of the example come from the given registry", () => {
   const command = beforeKubectl("The first work", "sed ");
   const made = execFileSync("sh", ["-ec", command], { cwd: top, encoding: "utf8" });
   expect(imagesOf(objectsOf(made))).toEqual([`${registry}/spillway-example:0.1.0`]);
+});
+
+test("the advice for GitOps names each field that the operator writes in objects from Git", () => {
+  const advice = readFileSync(`${top}/${page}`, "utf8").split("## GitOps")[1];
+  for (const field of ["trustBundle", "operatorVersion", "caBundle", "replicas"]) {
+    expect(advice).toContain(field);
+  }
 });

@@ -64,8 +64,8 @@ export const sessionSituations: readonly Situation[] = [
   },
   {
     name: "keepers-away",
-    what: "A pod cannot reach the relief pods. Its reads and writes of sessions fail, and nobody is signed out.",
-    says: { alert: "SpillwaySessionsAway" },
+    what: "A pod cannot reach the relief pods. Its reads and writes of sessions fail, and nobody is signed out. The condition says so if no pod can.",
+    says: { condition: "Ready=False ReliefUnreachable", alert: "SpillwaySessionsAway" },
     next: "Check whether these pods run, and whether the network policies allow port 17077.",
     reproducedBy: "promtool",
   },
@@ -106,14 +106,14 @@ export const sessionSituations: readonly Situation[] = [
     name: "few-machines",
     what: "The cluster has fewer nodes than the tier has relief pods. If one node fails, sessions may lose two or all three replicas.",
     says: { condition: "Redundant=False TooFewMachines" },
-    next: "Add a node. `spillway status` then says which pod to move.",
+    next: "Add a node. The operator then moves a pod there.",
     reproducedBy: "pods",
   },
   {
     name: "shared-node",
     what: "Relief pods share a node although another one is free, for example after a drain. If all three share it and it fails, every user is signed out.",
     says: { status: ["RELIEF_PODS_SHARE_NODE", "share the node"], check: "share the node" },
-    next: "Delete the pod that the message names, and wait until it is ready again. If it comes back to the same node, look at the free CPU and memory of the others, and at the zone of its disk.",
+    next: "The operator moves one, unless it has `watchNamespaces`. Otherwise delete the pod that the message names. If it comes back to the same node, look at the free CPU and memory of the others, and at the zone of its disk.",
     reproducedBy: "three nodes",
   },
   {

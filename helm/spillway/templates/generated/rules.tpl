@@ -107,8 +107,15 @@
     - ""
   resources:
     - namespaces
+    - nodes
   verbs:
     - list
+- apiGroups:
+    - ""
+  resources:
+    - pods/eviction
+  verbs:
+    - create
 {{- end }}
 {{- define "spillway.rules.oneNamespace" -}}
 - apiGroups:

@@ -17,6 +17,7 @@ import {
 import {
   configMapRefusals,
   deletionRefusals,
+  evictionRefusal,
   deploymentDeletionRefusal,
   deputyRefusals,
   networkRefusals,
@@ -106,7 +107,7 @@ describe("the table of policy refusals", () => {
     ["StatefulSets", reliefs, reliefRefusals],
     ["Deployments", relays, relayRefusals],
     ["NetworkPolicies", network, networkRefusals],
-    ["deletions", deletions, [...deletionRefusals, deploymentDeletionRefusal]],
+    ["deletions", deletions, [...deletionRefusals, deploymentDeletionRefusal, evictionRefusal]],
   ])("has every message of the policy on %s, and no other", (_, policy, refusals) => {
     const { validations } = policy?.["spec"] as { validations: { message: string }[] };
     expect(new Set(refusals.map(({ says }) => says))).toEqual(

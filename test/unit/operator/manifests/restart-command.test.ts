@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { restartCommand } from "../../../../operator/manifests/index.ts";
+import { replaceCommand, restartCommand } from "../../../../operator/manifests/index.ts";
 
 function commandFor(kind: string, owner: string): string {
   const labels = { "pod-template-hash": "5d9f" };
@@ -23,3 +23,17 @@ test.each([
 ])("the restart command never contains an unsafe owner name: %s %s", (kind, owner) => {
   expect(commandFor(kind, owner)).toBe("create pod shop/web-0 again");
 });
+
+test.each([
+  ["StatefulSet", "spillway.dev/relief", "kubectl delete pod -n shop -l spillway.dev/relief=a"],
+  ["StatefulSet", "spillway.dev/queue", "kubectl delete pod -n shop -l spillway.dev/queue=a"],
+  ["ReplicaSet", "spillway.dev/queue", "kubectl delete deployment -n shop -l spillway.dev/queue=a"],
+  ["StatefulSet", "app", "kubectl rollout restart statefulset/b -n shop"],
+])(
+  "after a change of the CA, a %s with the label %s gets a command that can finish",
+  (kind, label, command) => {
+    const ownerReferences = [{ kind, name: "b", controller: true }];
+    const pod = { name: "b-0", namespace: "shop", labels: { [label]: "a" }, ownerReferences };
+    expect(replaceCommand(pod)).toBe(command);
+  },
+);

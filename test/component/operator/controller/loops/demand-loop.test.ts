@@ -128,3 +128,18 @@ test("a new leader says that the items of a pod which never reports may be lost"
     ["silent", "PodUnreachable", undefined],
   ]);
 });
+
+test("no rollout begins while a dedicated pod trusts only a replaced CA", async () => {
+  const ca = (body: string) => `-----BEGIN CERTIFICATE-----\n${body}\n-----END CERTIFICATE-----\n`;
+  const env = [{ name: "SPILLWAY_TRUST_BUNDLE", value: ca("b2xk") }];
+  const spec = { containers: [{ name: "spillway-sidecar", env }] };
+  const strategy = () => lastWrite("/statefulsets/mails-queue")?.spec.updateStrategy.type;
+  rig.trust.bundlePem = ca("bmV3");
+  rig.server.put(shopPaths.demands, dedicated("mails", { storage: "2Gi" }));
+  rig.server.put(shopPaths.pods, { ...dedicatedPod("mails-queue-0", "mails"), spec });
+  await rig.lead();
+  await rig.until(() => strategy() === "OnDelete", "a rollout that is held");
+  rig.server.put(shopPaths.pods, dedicatedPod("mails-queue-0", "mails"));
+  rig.server.put(shopPaths.pods, dedicatedPod("mails-queue-1", "mails"));
+  await rig.until(() => strategy() === "RollingUpdate", "the usual strategy");
+});

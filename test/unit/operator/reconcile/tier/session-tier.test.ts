@@ -269,3 +269,38 @@ test("the smallest zone limits a tier's capacity, and a zone change shows as Pro
   expect(status).toMatchObject({ entries: 5, capacity: 30 });
   expect(verdicts(status)).toMatchObject({ Progressing: "True/SessionsMove" });
 });
+
+describe("a tier that no front can use", () => {
+  const statusOf = (
+    pods: Observed<FrontReport>["pods"],
+    reliefPod: object,
+    relief: object = {},
+  ) => {
+    const reliefPods = ["r-0", "r-1", "r-2"].map((it) => ({
+      pod: it,
+      isReady: true,
+      ...reliefPod,
+    }));
+    const observed = { pods, contract: undefined, leaderSinceMs: startMs, reconcilePaused: false };
+    const tier = storedTier((it) => (it.spec.relief = relief));
+    return reconcileTier(tier, { ...observed, reliefPods }, nowMs).status;
+  };
+
+  test("is not ready, even if its relief pods are", () => {
+    const cutOff = reporting("a", { ...table, isUnavailable: true });
+    expect(verdicts(statusOf([cutOff], {}))["Ready"]).toBe("False/ReliefUnreachable");
+    expect(verdicts(statusOf([cutOff, reporting("b", table)], {}))["Ready"]).toBe("True/Serving");
+  });
+
+  test("names relief pods that trust a replaced CA, and says whether sessions end with them", () => {
+    const old = { isReady: false, restart: "the command" };
+    const status = statusOf([reporting("a", table)], old);
+    expect(verdicts(status)).toMatchObject({
+      Ready: "False/AuthorityReplaced",
+      Degraded: "True/AuthorityReplaced",
+    });
+    expect(messageOf(status, "Ready")).toMatch(/r-0, r-1, r-2.*lost.*the command/);
+    const onDisks = statusOf([reporting("a", table)], old, { aging: { storage: "1Gi" } });
+    expect(messageOf(onDisks, "Ready")).not.toContain("lost");
+  });
+});
