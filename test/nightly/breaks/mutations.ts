@@ -63,6 +63,27 @@ export const mutations: readonly SourceBreak[] = [
     to: "",
   },
   {
+    name: "script-commits-over-a-change",
+    checker: "test/unit/sidecar/sessions/api/redis/scripts.test.ts",
+    file: "sidecar/sessions/protocol/operations.ts",
+    from: "if (hasChanged) break;",
+    to: "",
+  },
+  {
+    name: "script-misses-a-longer-ttl",
+    checker: "test/unit/sidecar/sessions/api/redis/scripts.test.ts",
+    file: "sidecar/sessions/protocol/operations.ts",
+    from: "live?.ownTtlMs === undefined ? 0 : live.expiresAtMs",
+    to: "0",
+  },
+  {
+    name: "deletion-overtakes-writes",
+    checker: "test/unit/sidecar/sessions/api/redis/dispatcher.test.ts",
+    file: "sidecar/sessions/api/redis/dispatcher.ts",
+    from: "mustWait && this.#lastOfKey.size > 0",
+    to: "false",
+  },
+  {
     name: "seqlock-has-no-read-barrier",
     checker: "test/unit/sidecar/sessions/table/set-locks.memory-order.test.ts",
     file: "sidecar/sessions/table/set-locks.ts",

@@ -1,8 +1,17 @@
 /** `cjson` as Redis has it. Strings have one character for each byte. */
+import { CommandError } from "./command-error.ts";
 import { type LuaValue, tableOf } from "./lua.ts";
+
+/** JSON is parsed outside Lua's memory, where each value takes up to 200 bytes. */
+const maxJsonValues = 100_000;
 
 /** @throws {SyntaxError} */
 export function decodeJson(text: string): LuaValue {
+  if (text.split(/[,[{]/, maxJsonValues + 1).length > maxJsonValues) {
+    throw new CommandError(
+      `ERR the script decodes more than ${maxJsonValues} values of JSON. Nothing was changed. Do that work in the application`,
+    );
+  }
   // Escaped characters become the bytes of their UTF-8, as all other characters are.
   const inBytes = text.replaceAll(/\\\\|(?:\\u[\da-fA-F]{4})+/g, (escaped) => {
     const characters = String(JSON.parse(`"${escaped}"`));

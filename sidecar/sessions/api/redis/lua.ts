@@ -23,7 +23,7 @@ export type LuaHost = (args: readonly LuaValue[]) => LuaValue;
 const luaLimits = {
   steps: 1_000_000,
   cpuMs: 250,
-  /** Of all that Lua passes to the host in one run. Each value counts 16 bytes more. */
+  /** Of all that Lua passes to the host in one run. Each value counts 64 bytes more. */
   passedBytes: 8 * 1_048_576,
   depth: 1_000,
 } as const;
@@ -224,7 +224,7 @@ export class Lua {
     const type = c.lua_type(state, index);
     const bytes = type === types.string ? c.lua_objlen(state, index) : 0;
     // A table may contain another many times, so its copy may be far larger than Lua's memory.
-    this.#passedBytes += 16 + bytes;
+    this.#passedBytes += 64 + bytes;
     if (this.#passedBytes > luaLimits.passedBytes) {
       exceeded(`${luaLimits.passedBytes} bytes in its commands, its JSON and its reply`);
     }

@@ -96,6 +96,9 @@ return function(source, keys, args, seed, null)
   return { ok, result }
 end`;
 
+/** The reply of MGET has a copy of the value for each. */
+const maxKeyRepeats = 16;
+
 let lua: Lua | undefined;
 
 /** @returns whether it has succeeded, and its result or its error. */
@@ -174,6 +177,9 @@ class KeyCopy {
     }
     if (plan.keys.some((it) => this.#key?.equals(it) !== true)) {
       refuse("uses another key than KEYS[1], which is not supported. Use a script for each key");
+    }
+    if (plan.keys.length > maxKeyRepeats) {
+      refuse(`names its key more than ${maxKeyRepeats} times in one command. Name it once`);
     }
     return replyOf(
       plan,

@@ -89,7 +89,9 @@ test.for([
   ["slow steps", "while true do string.rep('', 2^31 - 1) end", " ms"],
   ["a cyclic reply", "local t = {} t[1] = t return t", "nested"],
   ["an exponential reply", "local t = {} for i = 1, 60 do t = {t, t} end return t", "exceeded"],
-  ["deep JSON", "pcall(cjson.decode, ('['):rep(1e5) .. (']'):rep(1e5))", "stack"],
+  ["deep JSON", "pcall(cjson.decode, ('['):rep(9e4) .. (']'):rep(9e4))", "stack"],
+  ["wide JSON", "pcall(cjson.decode, '[' .. ('[],'):rep(1e5) .. '0]')", "values"],
+  ["a repeated key", "redis.call('MGET', ('k'):rep(17):match(('(k)'):rep(17)))", "times"],
 ] as const)("a script with %s is refused, and changes nothing", async ([, source, reason]) => {
   const { one } = await startRedisFronts();
   expect(await one.send("EVAL", `${write} ${source}`, 1, "k")).toMatch(RegExp(`^-ERR .*${reason}`));
