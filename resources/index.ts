@@ -44,6 +44,7 @@ export {
   lossShownMs,
   maxLosses,
   formatSessionLoss,
+  formatWriteLoss,
 } from "./losses.ts";
 export type { ItemLoss, SessionLoss } from "./losses.ts";
 export { nearestName } from "./schema/nearest-name.ts";

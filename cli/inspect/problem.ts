@@ -49,7 +49,7 @@ export const problemCodes = [
   "COMMANDS_REFUSED",
   /** Relief pods of a SessionTier share a node, although another node could run one of them. */
   "RELIEF_PODS_SHARE_NODE",
-  /** All relief pods of a SessionTier, or two of `spillway run`, lost their sessions lately. */
+  /** All relief pods of a SessionTier lost their sessions, or two nodes their last writes. */
   "SESSIONS_LOST",
   /** The certificate of a node of `spillway run` expires within 30 days, or has expired. */
   "CERTIFICATE_ENDS",

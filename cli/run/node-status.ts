@@ -1,6 +1,6 @@
 /** Queries the node of a file through its operations socket. */
 import { z } from "zod";
-import { lossShownMs } from "../../resources/index.ts";
+import { formatWriteLoss, lossShownMs } from "../../resources/index.ts";
 import { whyOthersCanChange } from "../../runtime/process/private-folder.ts";
 import { standaloneSockets } from "../../runtime/standalone-sockets.ts";
 import {
@@ -116,9 +116,7 @@ function ringProblems({ tier, members, lossAgeMs = Infinity }: Ring, file: strin
           `${member} is not in sync. If that lasts, see its own status${waits}`,
         );
   });
-  const loss =
-    `Two members of the SessionTier ${tier} lost their stores in the last hour, as in a power cut. ` +
-    "Sessions may be lost, and ended ones may be back. Revoke again those that matter";
+  const loss = formatWriteLoss(`the SessionTier ${tier}`);
   return lossAgeMs < lossShownMs ? [...problems, problem("SESSIONS_LOST", loss)] : problems;
 }
 

@@ -8,7 +8,7 @@ import { bootId, isAlive } from "./state/leftovers.ts";
 import { isCrashLooping } from "./supervise/restart-policy.ts";
 import { readRunRecord, type RecordedProgram, type RunRecord } from "./state/run-record.ts";
 import { LocalError } from "./local-error.ts";
-import { localEndpoint, unreadyReasons } from "./supervise/sidecar-client.ts";
+import { localEndpoint, tiersWithLoss, unreadyReasons } from "./supervise/sidecar-client.ts";
 import { stateFolderCandidates, stateFoldersIn, type StateRoots } from "./state/state-folder.ts";
 
 /**
@@ -55,8 +55,10 @@ export async function runStatus(
   const observed = await Promise.all(
     record.programs.map(async (recorded) => {
       const report = await reportOf(recorded);
-      // For other sidecars, the problems of their tiers and capabilities give the reasons.
-      const unready = report.ok && recorded.role === "relief" ? await unreadyReasons(recorded) : [];
+      const isRelief = report.ok && recorded.role === "relief";
+      // For other sidecars, the problems of their tiers and capabilities give the other reasons.
+      const reasons = report.ok ? await unreadyReasons(recorded) : [];
+      const unready = reasons.filter((it) => isRelief || it.startsWith("not used: "));
       return {
         recorded,
         programAlive: recorded.process !== undefined && isAlive(recorded.process),
@@ -65,6 +67,7 @@ export async function runStatus(
         losses: recorded.losses?.filter((loss) => isLossShown(loss, Date.now())),
         report,
         unready,
+        tiersWithLoss: isRelief ? await tiersWithLoss(recorded) : [],
       };
     }),
   );

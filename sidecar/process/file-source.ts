@@ -79,7 +79,10 @@ class FileSource implements ConfigSource {
     this.#config = config;
     const { authoritySocket: path, sharedMemoryFolder } = config;
     this.#authority = path === "" ? undefined : new AuthoritySocket(path);
-    this.#resources = new Resources(sharedMemoryFolder, new Map(), { hasAuthority: path !== "" });
+    this.#resources = new Resources(sharedMemoryFolder, new Map(), {
+      hasAuthority: path !== "",
+      queueFolder: config.stateFolder,
+    });
   }
 
   /** Starts the node first, so that no listener ever returns NOT_CONFIGURED. */

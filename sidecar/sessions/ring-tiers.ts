@@ -54,7 +54,8 @@ export class RingTiers implements SessionService {
   constructor(tiers: Tiers, components: RingTiersComponents) {
     this.#tiers = tiers;
     const served = new NamedChannels(components.neighbourhood.channels, ringService);
-    const hasStore = (tier: string): boolean => isIntact(this.#storeOf(tier));
+    const hasStore = (tier: string): boolean =>
+      isIntact(this.#storeOf(tier), components.self.nodeId);
     this.#components = { ...components, served, hasStore };
     this.#logFromMs = components.clock.nowMs() + quietStartMs;
   }

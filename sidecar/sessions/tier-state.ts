@@ -39,6 +39,10 @@ export interface TierState {
   readonly isUnavailable?: boolean;
   /** Only a relief pod has them. */
   readonly stats?: ReliefStats | undefined;
+  /** Only for a relief pod: it found in the last hour that acknowledged writes may be lost. */
+  readonly hasLostWrites?: boolean;
+  /** Only for a relief pod: why it refuses what another release has stored. */
+  readonly unknownFormat?: string | undefined;
   /** Only for a relay: the channels of fronts that it forwards. */
   readonly forwardedChannels?: number;
 }
@@ -54,6 +58,8 @@ export interface ReliefView {
   readonly capacity: number | undefined;
   /** Why the pod is not ready, as a clause. */
   readonly problem: string | undefined;
+  /** It found in the last hour that acknowledged writes may be lost. */
+  readonly hasLostWrites: boolean;
 }
 
 /** The participants of a shared tier. */

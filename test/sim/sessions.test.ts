@@ -44,6 +44,12 @@ test("the operations of the Redis listener are linearizable", () => {
   expect(runs.reduce((sum, { facts }) => sum + facts.unknown, 0)).toBeGreaterThan(0);
 });
 
+test("a power cut loses only the last writes, only with two owners, and is reported then", () => {
+  const runs = [16, 36, 76, 96, 116, 136, 31, 51].map(runSessionsSimulation);
+  expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
+  expect(runs.flatMap(({ facts }) => facts.powerCuts)).toEqual(expect.arrayContaining([1, 2, 3]));
+});
+
 test("the same seed gives the same run", () => {
   expect(runSessionsSimulation(7)).toEqual(runSessionsSimulation(7));
 });

@@ -5,7 +5,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { fromBinary } from "@bufbuild/protobuf";
 import { ItemSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import { readQueues } from "../../../sidecar/work/log/write-ahead-log.ts";
+import { readQueues, unknownFormatIn } from "../../../sidecar/work/log/write-ahead-log.ts";
 import { persistentStateFolder } from "../folder-name.ts";
 import type { LoadedManifests } from "../load/load-folder.ts";
 import { hasDemand, isOnDisk } from "../supervise/node-config.ts";
@@ -42,6 +42,8 @@ export class StrandedQueues {
     this.#leftBehind = names.flatMap((replica) => {
       const path = persistentStateFolder(persistentFolder ?? "", replica);
       if (!existsSync(path) || replica.includes(dedicatedSuffix)) return [];
+      // Its own sidecar reports that.
+      if (unknownFormatIn(path) !== undefined) return [];
       const isUnread = (slot: string) =>
         !this.#isRead({ replica, demand: demandOf(slot) }, manifests);
       return [...readQueues(path, isUnread)].flatMap(([slot, entries]) => {

@@ -16,6 +16,9 @@ import type { RecordedProgram } from "../state/run-record.ts";
 const readyPollMs = 50;
 const reasonsTimeoutMs = 5_000;
 const tokenTimeoutMs = 5_000;
+const reliefs = z.object({
+  reliefs: z.array(z.object({ tier: z.string(), hasLostWrites: z.boolean() })),
+});
 const readiness = z.object({ reasons: z.array(z.string()) });
 
 /** A sidecar of the run record as an endpoint for `cli/inspect`. */
@@ -72,6 +75,14 @@ export async function unreadyReasons({ sidecar }: RecordedProgram): Promise<read
   } catch {
     return [];
   }
+}
+
+/** The tiers in which a relief node has found that writes may be lost. */
+export async function tiersWithLoss(recorded: RecordedProgram): Promise<readonly string[]> {
+  const call = { method: "GET", path: "/v1/reliefs", timeoutMs: reasonsTimeoutMs } as const;
+  const response = await localEndpoint(recorded).request(call);
+  const found = reliefs.safeParse(response.ok && response.body).data?.reliefs ?? [];
+  return found.flatMap(({ tier, hasLostWrites }) => (hasLostWrites ? tier : []));
 }
 
 function post(socketPath: string, call: OpsRequest & { method: "POST" }): Promise<OpsResult> {

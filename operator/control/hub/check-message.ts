@@ -92,6 +92,7 @@ export function checkReport(report: Report): Problem {
         tooLong("capabilities.not_delivering", it.notDelivering, maxMessageLength),
     ) ??
     firstProblem(tiers, (it) => resourceProblem("tiers", it.resource)) ??
+    firstProblem(tiers, (it) => tooLong("tiers.unknown_format", it.unknownFormat, 256)) ??
     nodesProblem([
       ...demands.flatMap((it) => it.connectedProviders),
       ...capabilities.flatMap((it) => it.joinedNodes),

@@ -104,6 +104,8 @@ function frontOf(report: TierReport): FrontReport {
     evictions: Number(evictions),
     syncedEpoch: Number(syncedEpoch),
     ...(report.isUnavailable && { isUnavailable: true }),
+    ...(report.hasLostWrites && { hasLostWrites: true }),
+    ...(report.unknownFormat !== "" && { unknownFormat: report.unknownFormat }),
   };
 }
 

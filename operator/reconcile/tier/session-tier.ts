@@ -1,5 +1,10 @@
 /** Reconciles a SessionTier: the pods that serve it, and the sessions in their tables. */
-import { maxSum, type SessionTier, type SessionTierStatus } from "../../../resources/index.ts";
+import {
+  formatWriteLoss,
+  maxSum,
+  type SessionTier,
+  type SessionTierStatus,
+} from "../../../resources/index.ts";
 import { acceptance } from "../accepted.ts";
 import type { ConditionValue } from "../conditions.ts";
 import { withSessionLoss } from "../losses.ts";
@@ -62,7 +67,7 @@ export const reconcileTier = createReconciler<
   computeConditions: (surveyed, { refusal, read, observed }) => {
     const { reliefPods, ring, stuck, relays, usesValkey = false } = observed;
     const unapplied = notApplied(surveyed, read.ok ? read.resource.spec.front.selector : {});
-    const missing = missingPods(notReady(reliefPods ?? []), usesValkey);
+    const missing = missingPods(reliefPods ?? [], usesValkey);
     // New sessions are refused only if two of their owners are full.
     const full = (reliefPods ?? []).filter(isFull).length >= 2 ? storageFull : undefined;
     const served = reliefPods === undefined && surveyed.applied.length > 1 ? notShared : serving;
@@ -78,6 +83,7 @@ export const reconcileTier = createReconciler<
         full ??
         missing.degraded ??
         relaysMissing(relays) ??
+        writesLost(reliefPods ?? []) ??
         asExpected,
       ...(reliefPods !== undefined &&
         !usesValkey && { Redundant: redundancy(reliefPods, observed.failedMove) }),
@@ -107,7 +113,7 @@ function countsOf(
     }),
   };
   if (tables.length === 0 && active.length > 0) return pods;
-  const sum = (of: Exclude<keyof FrontReport, "isUnavailable">): number =>
+  const sum = (of: "entries" | "capacity" | "hits" | "misses" | "evictions"): number =>
     Math.min(
       maxSum,
       tables.reduce((total, table) => total + table[of], 0),
@@ -184,11 +190,15 @@ const storageFull: ConditionValue = {
  * that knows of a partition without a primary is not ready, so that case is counted here too.
  */
 function missingPods(
-  missing: readonly string[],
+  reliefPods: readonly ReliefPod[],
   usesValkey: boolean,
 ): { readonly ready?: ConditionValue; readonly degraded?: ConditionValue } {
+  const missing = notReady(reliefPods);
   if (missing.length === 0) return {};
-  const named = `These relief pods are not ready: ${missing.join(", ")}.`;
+  const [refusal = ""] = reliefPods.flatMap(({ pod, stored }) =>
+    stored?.unknownFormat === undefined ? [] : ` At ${pod}, ${stored.unknownFormat}.`,
+  );
+  const named = `These relief pods are not ready: ${missing.join(", ")}.${refusal}`;
   const reason = usesValkey ? "ValkeyAway" : "CopiesMissing";
   if (missing.length === 1) {
     const message = `${named} Sessions work, but not if a second pod stops, so do not start a rollout now.`;
@@ -226,6 +236,11 @@ function oldCaOf(
       ? "All sessions are lost then, so everybody must sign in again."
       : "The sessions stay, because they are not only in memory.";
   return authorityReplaced([...own, ...lost], `The relief pods must end together. ${fate}`);
+}
+
+function writesLost(reliefPods: readonly ReliefPod[]): ConditionValue | undefined {
+  if (!reliefPods.some(({ stored }) => stored?.hasLostWrites)) return undefined;
+  return { status: "True", reason: "WritesLost", message: formatWriteLoss("these sessions") };
 }
 
 /** Missing relays never make a tier unready, because fronts can connect to the relief pods. */

@@ -409,6 +409,7 @@ export function readSearched(from: WireReader, end: number): pb.Searched {
 
 export function writeCopied(to: WireWriter, it: Init<pb.Copied>): number {
   const end = to.size;
+  if (it.mayLackWrites !== undefined && it.mayLackWrites !== false) to.bool(40, it.mayLackWrites);
   for (let at = it.terms?.length ?? 0; at-- > 0; ) to.uint32(34, writeClaim(to, it.terms![at]!));
   if (it.next !== undefined) to.uint32(26, writeCursor(to, it.next));
   for (let at = it.entries?.length ?? 0; at-- > 0; ) to.uint32(18, writeEntry(to, it.entries![at]!));
@@ -417,13 +418,14 @@ export function writeCopied(to: WireWriter, it: Init<pb.Copied>): number {
 }
 
 export function readCopied(from: WireReader, end: number): pb.Copied {
-  from.count(4);
-  const it: pb.Copied = { $typeName: "spillway.sessions.v1.Copied", inSync: false, entries: [], next: undefined, terms: [] };
+  from.count(5);
+  const it: pb.Copied = { $typeName: "spillway.sessions.v1.Copied", inSync: false, entries: [], next: undefined, terms: [], mayLackWrites: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.inSync = from.bool(); break;
     case 18: it.entries.push(readEntry(from, from.end())); break;
     case 26: it.next = readCursor(from, from.end()); break;
     case 34: it.terms.push(readClaim(from, from.end())); break;
+    case 40: it.mayLackWrites = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

@@ -274,7 +274,7 @@ export class RingHost {
     if (others + Number(this.#hasLostStore) < 2) return;
     if ((this.lossAgeMs ?? Infinity) > 60_000) {
       const message =
-        "two members have lost their stores. Sessions may be lost, and ended ones may be back";
+        "two members have lost power or their stores. Recent writes and sign-outs may be lost";
       this.#components.logger.error({ tier: this.tier }, message);
     }
     this.#lossAtMs = this.#components.clock.nowMs();

@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname } from "node:path";
-import { create, fromJsonString, toJsonString } from "@bufbuild/protobuf";
+import { create, fromJson, toJson } from "@bufbuild/protobuf";
 import {
   type Acceptor,
   AcceptorSchema,
@@ -24,10 +24,13 @@ import { errorMessage } from "../../../runtime/error-message.ts";
 import { NodeError } from "../../../runtime/node-error.ts";
 import { isNodeId } from "../../../runtime/pure/node-id.ts";
 import { readMessage } from "../../../runtime/pure/read-message.ts";
+import { UnknownFormatError } from "../../../runtime/pure/unknown-format.ts";
 import { type AcceptorState, maxMembers, type RingEpoch } from "../ring/index.ts";
 
 /** A spec of 64 KiB, the lists of certificates, and two epochs. */
 const maxMessageBytes = 96 * 1_024;
+/** The member `format` of the file. Raise it when `Acceptor` changes. */
+const formatVersion = 1;
 
 export function acceptorMessageOf({ epoch, promised, accepted, isVoter }: AcceptorState): Acceptor {
   const messageOf = (it: RingEpoch | undefined) =>
@@ -84,8 +87,11 @@ function isValidEpoch({ number, members, next }: Epoch): boolean {
 export function readAcceptorFile(file: string): AcceptorState | undefined {
   if (!existsSync(file)) return undefined;
   try {
-    return acceptorStateOf(fromJsonString(AcceptorSchema, readFileSync(file, "utf8")));
+    const { format = formatVersion, ...json } = JSON.parse(readFileSync(file, "utf8"));
+    if (format !== formatVersion) throw new UnknownFormatError(file, format, [formatVersion]);
+    return acceptorStateOf(fromJson(AcceptorSchema, json));
   } catch (cause) {
+    if (cause instanceof UnknownFormatError) throw new NodeError("START_FAILED", cause.message);
     const message =
       `${file} cannot be read: ${errorMessage(cause)}. If it is damaged, delete it. The node then ` +
       "gets its sessions again from the other members";
@@ -96,7 +102,8 @@ export function readAcceptorFile(file: string): AcceptorState | undefined {
 /** Replaces the file atomically, and flushes it. @throws the file system's error. */
 export function writeAcceptorFile(file: string, acceptor: Acceptor): void {
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-  const json = toJsonString(AcceptorSchema, acceptor, { prettySpaces: 2 });
+  const fields = Object.assign({ format: formatVersion }, toJson(AcceptorSchema, acceptor));
+  const json = JSON.stringify(fields, undefined, 2);
   writeFileSync(`${file}.new`, `${json}\n`, { mode: 0o600, flush: true });
   renameSync(`${file}.new`, file);
   const folder = openSync(dirname(file), "r");

@@ -37,6 +37,7 @@
  * - An owner restarts: with its old store it votes again one vote time later. A new store first
  *   copies records and terms from all other owners. sessions/ring/owner.ts explains both, and how a
  *   pod that has been replaced is kept out.
+ * - Two owners lose power or their stores at once: the last writes may be lost, which is reported.
  * - No majority is left: calls fail, and never say "not found".
  *
  * **Backends.** This describes a tier whose relief pods store the records (ring-backend.ts).
@@ -189,8 +190,8 @@ export class ReliefEngine {
     return this.#isStopping && this.#primary.isIdle && this.#leases.isConfirmed;
   }
 
-  /** For scans, and for the deletion of records that other pods own now. */
-  get owner(): Pick<Owner, "view" | "isInSync" | "hasDisowned" | "purgeDisowned"> {
+  /** For scans, for reports, and for the deletion of records that other pods own now. */
+  get owner(): Pick<Owner, "view" | "isInSync" | "hasDisowned" | "purgeDisowned" | "lossAtMs"> {
     return this.#owner;
   }
 

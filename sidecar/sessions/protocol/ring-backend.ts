@@ -151,9 +151,15 @@ export class RingBackend implements Backend {
   }
 }
 
+/** What a tag takes in the index of a store. */
+const indexedTagBytes = 64;
+
 /** Infinity for a new session, and for the tombstone of an unknown id, which takes space too. */
-function growthOf(before: SessionRecord | undefined, { value }: SessionRecord): number {
+function growthOf(before: SessionRecord | undefined, record: SessionRecord): number {
+  const { value, tags = [] } = record;
   if (before === undefined) return Infinity;
   if (value === undefined) return 0;
-  return before.value === undefined ? Infinity : value.length - before.value.length;
+  if (before.value === undefined) return Infinity;
+  const newTags = tags.filter((tag) => before.tags?.includes(tag) !== true);
+  return value.length - before.value.length + newTags.length * indexedTagBytes;
 }

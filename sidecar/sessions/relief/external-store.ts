@@ -6,7 +6,14 @@
 import { createHash } from "node:crypto";
 import type { Logger, Timers, WallClock } from "../../../runtime/index.ts";
 import { compareStamps } from "../../../runtime/pure/stamp.ts";
-import { decodeRecord, encodeRecord, keyBytes, type RecordLayout } from "../store/record-bytes.ts";
+import { UnknownFormatError } from "../../../runtime/pure/unknown-format.ts";
+import {
+  checkLayout,
+  decodeRecord,
+  encodeRecord,
+  keyBytes,
+  type RecordLayout,
+} from "../store/record-bytes.ts";
 import type { Entry, SessionRecord } from "../store/records/index.ts";
 import type { ReliefStore, StoreResult, StoreStatus } from "../store/relief-store.ts";
 import type { ServerRequest, ServerResponse } from "../protocol/backend.ts";
@@ -31,10 +38,15 @@ const retainedMs = 10_000;
 /** The keys in one page of a search. */
 const pageSize = 1_000;
 const storeTimeoutMs = 5_000;
+/** A record of an unknown layout is reported for this long after a call has met it. */
+const unknownFormatMs = 60_000;
 const results: ReadonlySet<string> = new Set<StoreResult>(["stored", "rejected", "full"]);
 
 /** The records of one tier in an open store. */
 export class ExternalStore {
+  /** Why a record was refused lately. */
+  unknownFormat: string | undefined;
+  #cancelReport: (() => void) | undefined;
   readonly #store: ReliefStore;
   readonly #tier: string;
   readonly #prefixes: Readonly<Record<"session" | "tag", string>>;
@@ -78,6 +90,7 @@ export class ExternalStore {
       if (!this.#isClosed && !this.#failing.has(request.type))
         this.#logFailure(request.type, error);
       this.#failing.add(request.type);
+      if (error instanceof UnknownFormatError && !this.#isClosed) this.#report(error);
       return { type: "failed" };
     } finally {
       cancel();
@@ -87,6 +100,7 @@ export class ExternalStore {
   /** Never rejects. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#cancelReport?.();
     try {
       await this.#store.close?.();
     } catch (error) {
@@ -110,8 +124,9 @@ export class ExternalStore {
     const bytes = await this.#store.load(this.#nameOf("session", key));
     if (bytes === undefined) return undefined;
     const record = decodeRecord(bytes);
-    if (record === undefined) throw new Error("it has a record that cannot be decoded");
-    return record;
+    if (record !== undefined) return record;
+    checkLayout(bytes);
+    throw new Error("it has a record that cannot be decoded");
   }
 
   #write([key, record]: Entry, over: SessionRecord | undefined, layout?: RecordLayout) {
@@ -136,6 +151,13 @@ export class ExternalStore {
     const key = Buffer.from(name.slice(this.#prefixes.session.length), "hex");
     if (key.length !== keyBytes) throw new Error("it has listed a key that was never written");
     return key.toString("latin1");
+  }
+
+  #report({ message }: UnknownFormatError): void {
+    this.unknownFormat = message;
+    this.#cancelReport?.();
+    const forget = (): void => (this.unknownFormat = undefined);
+    this.#cancelReport = this.#components.timers.after(unknownFormatMs, forget);
   }
 
   #logFailure(call: string, error: unknown): void {

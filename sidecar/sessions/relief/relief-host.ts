@@ -88,6 +88,8 @@ const inFlight = { calls: 256, bytes: 4 * 1_048_576 } as const;
 const maxInputs = 256;
 /** The period of pings, and of the sweep for expired records. */
 const periodMs = 500;
+/** The period of checkpoints. A power cut loses this much, and what the disk takes for a flush. */
+const checkpointMs = 1_000;
 /**
  * Each sweep scans `count` records. While it finds expired ones, the next follows after `soonMs`.
  */
@@ -134,7 +136,7 @@ export class ReliefHost {
         pod,
         partitions,
         maxHeldKeys,
-        ...settingsOf(tier),
+        ...settingsOf(tier, file),
         epoch: tier.participants.epoch,
         store: file,
         terms: file.terms,
@@ -170,6 +172,10 @@ export class ReliefHost {
     this.#repeat("ping", () => this.#ping());
     // The first sweep runs before any digest is sent, so that no expired records are copied.
     this.#repeat("sweep", () => this.#sweep());
+    this.#repeat("checkpoint", () => {
+      file.checkpoint();
+      return checkpointMs;
+    });
     this.configure(tier);
   }
 
@@ -191,6 +197,16 @@ export class ReliefHost {
   /** Why the members cannot read each other's records. */
   get layoutProblem(): string | undefined {
     return this.#layouts.problem;
+  }
+
+  /** Why the external server's records are refused, if one was of another release lately. */
+  get unknownFormat(): string | undefined {
+    return this.#server?.unknownFormat;
+  }
+
+  /** When this pod found that acknowledged writes may be lost, on the monotonic clock. */
+  get lossAtMs(): number | undefined {
+    return this.hasServer ? undefined : this.#engine.owner.lossAtMs;
   }
 
   /** Whether another pod has taken this one's place for good. */
@@ -216,7 +232,9 @@ export class ReliefHost {
     const { name, participants } = tier;
     const { served } = this.#components;
     this.#memberChannels.configure(participants.nodes);
-    this.#pump.handle({ type: "settings", settings: settingsOf(tier) });
+    const { file } = this.#options;
+    file.maxValueBytes = tier.settings.table.entrySizeBytes;
+    this.#pump.handle({ type: "settings", settings: settingsOf(tier, file) });
     this.#pump.handle({ type: "epoch", epoch: participants.epoch });
     if (this.#isClosed) return;
     served.peers.serve(name, {
@@ -488,10 +506,17 @@ function listenersOf(tier: string, { onEvent, logger }: ReliefHostComponents): E
   return listeners;
 }
 
-function settingsOf(tier: SharedTierResource): PrimarySettings {
+function settingsOf(tier: SharedTierResource, file: RecordFile<OwnerState>): PrimarySettings {
   const largeCalls = Math.ceil(inFlight.bytes / tier.settings.table.entrySizeBytes);
   const maxInFlight = Math.min(inFlight.calls, largeCalls);
-  return { lifetime: lifetimeOf(tier), redis: redisOf(tier), maxInFlight };
+  return {
+    lifetime: lifetimeOf(tier),
+    redis: redisOf(tier),
+    // The limit shrinks while the file fills.
+    get maxInFlight() {
+      return Math.min(maxInFlight, file.maxWritesInFlight);
+    },
+  };
 }
 
 function redisOf({ settings, participants }: SharedTierResource): PrimarySettings["redis"] {

@@ -2,6 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Health } from "../../../runtime/index.ts";
+import { UnknownFormatError } from "../../../runtime/pure/unknown-format.ts";
 import type { OwnerState } from "../ring/index.ts";
 import { RecordFile } from "../store/record-file.ts";
 import { storePathOf } from "./store-path.ts";
@@ -29,6 +30,8 @@ export interface ReliefComponents extends ReliefHostComponents {
 const checkMs = 250;
 /** The delay of a restart after a failure. */
 const restartMs = 1_000;
+/** A loss of writes is reported for this long. */
+const lossShownMs = 3_600_000;
 
 /** Keeps a host running for a tier, and starts another after a failure. */
 export class Relief {
@@ -41,6 +44,9 @@ export class Relief {
   #restartAtMs = Infinity;
   #closingFile: Promise<unknown> = Promise.resolve();
   #isLeaving = false;
+  /** Why the file is refused. It is not opened again then. */
+  #refusal: string | undefined;
+  #lossAtMs = -Infinity;
   #cancelCheck: () => void = () => undefined;
 
   /** @throws if the file or the external store cannot be opened. */
@@ -48,7 +54,12 @@ export class Relief {
     this.#tier = tier;
     this.#location = location;
     this.#components = components;
-    this.#start();
+    try {
+      this.#start();
+    } catch (error) {
+      if (!(error instanceof UnknownFormatError)) throw error;
+      this.#fail(error);
+    }
     this.#check();
   }
 
@@ -67,6 +78,8 @@ export class Relief {
       ...(fileStats ?? { entries: 0, capacity: 0 }),
       syncedEpoch: host?.syncedEpoch,
       stats: host?.stats,
+      hasLostWrites: this.#hasLostWrites,
+      unknownFormat: this.#unknownFormat,
     };
     return { name: this.#tier.name, ...stored, hits: 0, misses: 0, evictions: 0 };
   }
@@ -77,7 +90,8 @@ export class Relief {
     const { entries: records, capacity } =
       (host?.hasServer === false ? file?.stats : undefined) ?? {};
     const members = participants.epoch.members.length;
-    return { tier, members, records, capacity, problem: this.#problem };
+    const hasLostWrites = this.#hasLostWrites;
+    return { tier, members, records, capacity, problem: this.#problem, hasLostWrites };
   }
 
   /** Hands its partitions over to the other pods. */
@@ -99,7 +113,7 @@ export class Relief {
     const tier = this.#tier;
     const path = storePathOf(stateFolder, tier.name);
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    const file = new RecordFile<OwnerState>(path);
+    const file = new RecordFile<OwnerState>(path, { pod: nodeId });
     // Deferred, because it may be called before the constructor has returned.
     const onFailure = (error: unknown): void => queueMicrotask(() => this.#fail(error));
     const options = {
@@ -128,17 +142,19 @@ export class Relief {
   #fail(error: unknown): void {
     const { logger, clock } = this.#components;
     const tier = this.#tier.name;
-    logger.error({ err: error, tier }, "the store of a SessionTier failed, and is opened again");
+    if (error instanceof UnknownFormatError) this.#refusal = error.message;
+    const fate = this.#refusal === undefined ? "failed, and is opened again" : "is refused";
+    logger.error({ err: error, tier }, `the store of a SessionTier ${fate}`);
     this.#stop();
     this.#closingFile = this.#closingFile
       .catch((err: unknown) => logger.error({ err, tier }, "the store cannot be closed"))
       .then(() => {
-        this.#restartAtMs = clock.nowMs() + restartMs;
+        if (this.#refusal === undefined) this.#restartAtMs = clock.nowMs() + restartMs;
       });
   }
 
   #check(): void {
-    const { health, timers, clock } = this.#components;
+    const { health, timers, clock, logger } = this.#components;
     if (clock.nowMs() >= this.#restartAtMs && !this.#isLeaving) {
       this.#restartAtMs = Infinity;
       try {
@@ -148,12 +164,28 @@ export class Relief {
       }
     }
     const [{ name }, problem] = [this.#tier, this.#problem];
+    const { lossAtMs = this.#lossAtMs } = this.#running?.host ?? {};
+    if (lossAtMs !== this.#lossAtMs) {
+      const message =
+        "replicas lost power or their stores together. Recent writes and sign-outs may be lost";
+      logger.error({ tier: name }, message);
+      this.#lossAtMs = lossAtMs;
+    }
     health.set(`relief ${name}`, problem && `SessionTier ${name}: ${problem}`);
     this.#cancelCheck = timers.after(checkMs, () => this.#check());
   }
 
+  get #hasLostWrites(): boolean {
+    return this.#components.clock.nowMs() - this.#lossAtMs < lossShownMs;
+  }
+
+  get #unknownFormat(): string | undefined {
+    return this.#refusal ?? this.#running?.host.unknownFormat;
+  }
+
   get #problem(): string | undefined {
     const host = this.#running?.host;
+    if (this.#unknownFormat !== undefined) return this.#unknownFormat;
     if (host === undefined) return "the file with its sessions cannot be used. The log says why";
     if (host.isReplaced)
       return "another pod has replaced this one. Delete this pod. Without Kubernetes, stop this node, empty its folder, and start it";

@@ -80,5 +80,7 @@ export type RingResponse =
       /** The highest term of each partition that has one. */
       readonly terms: ReadonlyMap<number, number>;
       readonly inSync: boolean;
+      /** The owner has lost its store or its last commits, and has not caught up since. */
+      readonly mayLackWrites: boolean;
       readonly view: View;
     };

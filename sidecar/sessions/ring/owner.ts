@@ -17,6 +17,13 @@
  * again at once, unless it has missed an epoch. So a restart does not stop the tier while another
  * owner is dead. A store that may have lost a commit has no state, and is a new store.
  *
+ * **A power cut** leaves the records and terms of a few seconds before (store/flushed-file.ts). The
+ * owner keeps them, but is a new store. Until it is in sync again it *may lack writes* that it has
+ * acknowledged, as an empty store does, and says so in each page that others copy. Such a write is
+ * lost only if its second owner has lost it too. Then the first of the two to catch up has copied
+ * from the other while both said so, and reports a loss. So does an owner that is alone. A
+ * partition without a term has had no writes, so the first start of a tier reports nothing.
+ *
  * **A higher generation of the own member** means one of two things.
  * - All other owners have accepted this pod before. Then it has been *replaced*. It deletes its
  *   records and takes no further part, also after a restart. If it came back with a new generation,
@@ -58,7 +65,7 @@ import {
 
 /**
  * The state that an owner retains across restarts. It is stored with its field names, so a change
- * needs a new `layoutVersion` in store/saved-state.ts.
+ * needs a new `formatVersion` in store/flushed-file.ts.
  */
 export interface OwnerState {
   readonly generation: number;
@@ -67,6 +74,8 @@ export interface OwnerState {
   readonly inSync: readonly number[];
   /** The last pod that all other owners have accepted with this generation. */
   readonly acceptedPod: string | undefined;
+  /** Whether it may lack writes that it has acknowledged. */
+  readonly mayLackWrites: boolean;
 }
 
 /** The inputs of an owner. */
@@ -148,6 +157,10 @@ export class Owner {
   #generation: number;
   #acceptedPod: string | undefined;
   #isReplaced = false;
+  #mayLackWrites: boolean;
+  /** The owners that may have lacked writes when this one, which did too, copied from them. */
+  readonly #lackingSources = new Set<NodeId>();
+  #lossAtMs: number | undefined;
 
   constructor(components: OwnerComponents, nowMs: number) {
     const { self, epoch, store, terms, newGeneration } = components;
@@ -158,6 +171,7 @@ export class Owner {
     this.#components = components;
     this.#generation = saved?.generation ?? newGeneration;
     this.#acceptedPod = saved?.acceptedPod;
+    this.#mayLackWrites = (saved ?? components.state.last)?.mayLackWrites ?? true;
     this.#membership = new Membership(epoch);
     this.#membership.learn({ epoch, generations: new Map([[self, this.#generation]]) });
     if (saved !== undefined) {
@@ -176,6 +190,11 @@ export class Owner {
   /** Whether another pod has taken this one's place. Nothing may be sent in its name any more. */
   get isReplaced(): boolean {
     return this.#isReplaced;
+  }
+
+  /** When it found that acknowledged writes may be lost, if it has. */
+  get lossAtMs(): number | undefined {
+    return this.#lossAtMs;
   }
 
   /** Whether it is in sync in all partitions that it owns now or next. */
@@ -302,6 +321,7 @@ export class Owner {
           ...this.#page(sender, request),
           terms: new Map(this.#terms.all),
           inSync: this.#antiEntropy.isInSyncAsSource,
+          mayLackWrites: this.#mayLackWrites,
           view: this.#membership.fullView(),
         };
     }
@@ -336,11 +356,27 @@ export class Owner {
       // This pod may have lost the partition meanwhile, and would then never delete the record.
       if (this.#owns(partitionOf(entry[0]))) this.#storeIfNewer(entry);
     }
+    if (this.#mayLackWrites && response.mayLackWrites) this.#lackingSources.add(from);
     this.#antiEntropy.copied(from, response, nowMs);
     if (response.next !== undefined) return [];
     if (this.#antiEntropy.hasCopiedFromAll) this.#acceptedPod = this.#components.pod;
+    this.#reviewLoss(nowMs);
     this.#save();
     return [];
+  }
+
+  /** An owner that owns nothing may only have an old epoch, so it has not caught up. */
+  #reviewLoss(nowMs: number): void {
+    if (!this.#mayLackWrites) return;
+    const isLost = (partition: number): boolean => {
+      const { current } = this.#membership.ownersOf(partition);
+      const isShared = current.length === 1 || current.some((it) => this.#lackingSources.has(it));
+      return isShared && current.includes(this.#self);
+    };
+    if (this.#lossAtMs === undefined && [...this.#terms.all.keys()].some(isLost)) {
+      this.#lossAtMs = nowMs;
+    }
+    this.#mayLackWrites = !this.inSync || !hasMember(this.epoch, this.#self);
   }
 
   /** Stores a record, unless the same or a newer one is there. */
@@ -376,6 +412,7 @@ export class Owner {
     for (const partition of this.#antiEntropy.review(nowMs)) this.#disowned.add(partition);
     const highest = this.#membership.generationOf(this.#self);
     if (highest > this.#generation) this.#onHigherGeneration(highest, nowMs);
+    this.#reviewLoss(nowMs);
     this.#save();
   }
 
@@ -400,6 +437,7 @@ export class Owner {
       view: this.#membership.fullView(),
       inSync: this.#antiEntropy.syncedPartitions,
       acceptedPod: this.#acceptedPod,
+      mayLackWrites: this.#mayLackWrites,
     });
   }
 

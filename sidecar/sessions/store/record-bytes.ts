@@ -4,6 +4,7 @@
  * its end, and the value. Numbers are little-endian.
  */
 import { type Stamp, stampMs } from "../../../runtime/pure/stamp.ts";
+import { UnknownFormatError } from "../../../runtime/pure/unknown-format.ts";
 import {
   maxFormerTags,
   maxPrefixes,
@@ -172,6 +173,12 @@ export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
     (record.barredUntilMs ?? 0) >= 0 &&
     Number.isSafeInteger(term);
   return isValid ? record : undefined;
+}
+
+/** @throws {UnknownFormatError} if bytes that `decodeRecord` refused are of another release. */
+export function checkLayout([version = layoutVersion]: Uint8Array): void {
+  const known = recordLayouts.map((it) => it.version);
+  if (!known.includes(version)) throw new UnknownFormatError("a stored session", version, known);
 }
 
 function tagsAt(view: Buffer, first: number, end: number): readonly string[] {

@@ -3,58 +3,70 @@
  * one process uses the file. The kernel's page cache keeps the active records in memory.
  *
  * Writes are buffered until `commit`, so that a tick of the event loop costs one transaction, and a
- * tick that only reads costs none. Reads see the buffer.
+ * tick that only reads costs none. Reads see the buffer. transactions.ts explains how changes fit
+ * into a full volume, and flushed-file.ts what a power cut leaves.
  */
-import { statfsSync, statSync } from "node:fs";
-import { dirname } from "node:path";
-import { type Database, open, type RootDatabase } from "lmdb";
+import { bootId, type FileUser, pageBytes, recoverFile } from "./flushed-file.ts";
 import {
+  checkLayout,
+  decodeRecord,
+  encodeRecord,
+  maxBytesBeforeValue,
+  recordLayouts,
+} from "./record-bytes.ts";
+import {
+  afterSweep,
   type Cursor,
   type Entry,
   partitionCount,
   partitionOf,
   type RecordStore,
-  retainedUntilMs,
   type SessionRecord,
   type StateStore,
   type TermStore,
 } from "./records/index.ts";
-import { bootId, flushFile, discardIfTorn } from "./flushed-file.ts";
-import { maxBytesBeforeValue, encodeRecord, decodeRecord, recordLayouts } from "./record-bytes.ts";
-import { SavedState } from "./saved-state.ts";
+import { distrustState, SavedState } from "./saved-state.ts";
+import { statsOf, type Table, Transactions } from "./transactions.ts";
+import {
+  chunkedEntry,
+  maxInlineBytes,
+  readChunks,
+  splitEntry,
+  writeChunks,
+} from "./value-chunks.ts";
 
-const binary = { encoding: "binary", keyEncoding: "binary" } as const;
 const emptyValue = Buffer.alloc(0);
 
-/**
- * The changes in one transaction when the file is nearly full. LMDB copies pages on write, and can
- * only reuse them in a later transaction.
- */
-const tightTransactionSize = 32;
-/** The size of the pages that a transaction may copy for one change. */
-const copiedBytes = 16_384;
+/** The pages that one change of a database may copy: those from its root to a leaf. */
+const pathBytes = 4 * pageBytes;
 
 /**
- * The reserve for changes of existing records: this share of the capacity, but at least `bytes`.
- * While half of it is free, a value may grow by `growthBytes`.
+ * The reserve for changes of existing records: this share of the capacity, but at least `bytes` and
+ * as many of the largest `values`. While half of it is free, a value may grow by `growthBytes`.
  */
-const reserve = { share: 0.05, bytes: 1_048_576, growthBytes: 4_096 } as const;
+const reserve = { share: 0.05, bytes: 1_048_576, values: 3, growthBytes: 4_096 } as const;
 
-/** No write may use this share of the reserve, because deletions need pages too. */
-const deletionShare = 0.4;
+/** No record may grow into this share of the reserve, because each change copies pages. */
+const copyShare = 0.4;
 /** The approximate overhead of a record. */
 const recordHeadBytes = 256;
+/** So many primaries write to one store. */
+const writerCount = 3;
 
-/** The limit of the bytes that one purge scans, because a record may have a megabyte. */
-const maxScannedBytes = 16 * 1_048_576;
-
-/** A key to delete, and the tags under which it is indexed. */
-type Deletion = readonly [key: string, tags: readonly string[]];
-
-interface PendingRecord {
-  readonly record: SessionRecord;
-  /** The tags under which the file lists its key. */
+/** What the file has under a key. */
+interface Stored {
+  /** The tags under which it lists the key. */
   readonly indexed: readonly string[];
+  readonly valueBytes: number;
+}
+
+/** Without a record, the key is deleted. */
+type Change = readonly [key: string, record: SessionRecord | undefined, stored: Stored];
+
+/** The process that opens a file, and the kind of its volume. */
+export interface RecordFileOptions extends Partial<FileUser> {
+  /** Whether the volume survives a power cut. @default it does, unless it is a tmpfs */
+  readonly isOnDisk?: boolean;
 }
 
 /** The store of one owner. `State` is what that owner saves beside its records. */
@@ -62,40 +74,40 @@ export class RecordFile<State> implements RecordStore {
   readonly terms: TermStore;
   /** The layout in which the next commit writes records. */
   layout = recordLayouts[0];
+  /** The size of the largest value, which the reserve must allow to be replaced. */
+  maxValueBytes = 0;
   readonly #file: string;
-  readonly #root: RootDatabase<Buffer, Buffer>;
-  readonly #records: Database<Buffer, Buffer>;
+  readonly #transactions: Transactions;
+  readonly #records: Table;
+  readonly #chunks: Table;
   /** The tag index. Its keys are tag, partition and key, and its values are empty. */
-  readonly #tagIndex: Database<Buffer, Buffer>;
-  readonly #termDb: Database<Buffer, Buffer>;
-  readonly #pending = new Map<string, PendingRecord>();
+  readonly #tagIndex: Table;
+  readonly #termDb: Table;
+  readonly #pending = new Map<string, Change>();
   readonly #pendingTerms = new Map<number, number>();
   readonly #state: SavedState<State>;
-  /** The error of the first commit that failed. */
+  /** The error of the first commit that failed, or of the first record of an unknown layout. */
   #failure: { readonly error: unknown } | undefined;
-  #pendingBytes = 0;
-  #growthBytes = Infinity;
-  /** How much may be written before the free space is measured again. */
-  #unmeasuredBytes = 0;
+  #space = { bytes: 0, freeBytes: 0 };
+  /** An upper estimate of how much the records have grown since `#space` was measured. */
+  #grownBytes = 0;
   #purgedBeforeMs = 0;
   /** Where `purgeExpired` continues. */
   #purgeCursor: Buffer = emptyValue;
 
   /**
    * @param file Is created if it is missing. Its folder must exist.
-   * @param boot Identifies the current boot of the host.
-   * @throws LMDB's errors.
+   * @throws {UnknownFormatError} and LMDB's errors.
    */
-  constructor(file: string, boot = bootId()) {
+  constructor(file: string, { boot = bootId(), pod = "", isOnDisk }: RecordFileOptions = {}) {
     this.#file = file;
-    discardIfTorn(file, boot);
-    // An fsync takes thirty times as long as the write. Durability comes from the other replicas.
-    const unsynced = { overlappingSync: false, noSync: true };
-    this.#root = open({ path: file, noSubdir: true, maxDbs: 4, ...unsynced, ...binary });
-    this.#records = this.#root.openDB({ name: "records", ...binary });
-    this.#tagIndex = this.#root.openDB({ name: "tagged", ...binary });
-    this.#termDb = this.#root.openDB({ name: "terms", ...binary });
-    this.#state = new SavedState(this.#root.openDB({ name: "state", ...binary }), file, boot);
+    recoverFile(file, { boot, pod }, () => distrustState(file));
+    this.#transactions = new Transactions(file, isOnDisk);
+    this.#records = this.#transactions.openTable("records");
+    this.#chunks = this.#transactions.openTable("chunks");
+    this.#tagIndex = this.#transactions.openTable("tagged");
+    this.#termDb = this.#transactions.openTable("terms");
+    this.#state = new SavedState(this.#transactions, file, boot);
     const all = new Map<number, number>();
     for (const { key, value } of this.#termDb.getRange()) {
       all.set(key.readUInt16BE(), value.readDoubleLE());
@@ -107,39 +119,43 @@ export class RecordFile<State> implements RecordStore {
         this.#pendingTerms.set(partition, term);
       },
     };
+    this.#measure();
   }
 
   get state(): StateStore<State> {
     return this.#state;
   }
 
+  /** @throws {UnknownFormatError} like all methods that read records. */
   get(key: string): SessionRecord | undefined {
     const pending = this.#pending.get(key);
-    if (pending !== undefined) return pending.record;
-    const bytes = this.#records.getBinary(dbKeyOf(key));
-    return bytes === undefined ? undefined : decodeRecord(bytes);
+    if (pending !== undefined) return pending[1];
+    const dbKey = dbKeyOf(key);
+    const entry = this.#records.getBinary(dbKey);
+    return entry && this.#read(dbKey, entry);
   }
 
   put([key, record]: Entry, replaced: SessionRecord | undefined): void {
-    const indexed = this.#pending.get(key)?.indexed ?? indexedTagsOf(replaced);
-    this.#pending.set(key, { record, indexed });
-    const sizeBytes = estimatedBytesOf(record.value?.length ?? 0);
-    this.#pendingBytes += sizeBytes;
-    const hadSpace = this.#unmeasuredBytes > 0;
-    this.#unmeasuredBytes -= sizeBytes;
-    // A burst of the primary's own writes must lower `growthBytes` before the next sweep does.
-    if (hadSpace && this.#unmeasuredBytes <= 0) this.#measure();
+    this.#pending.set(key, [key, record, this.#pending.get(key)?.[2] ?? storedOf(replaced)]);
+    this.#grownBytes += growthOf(replaced, record);
   }
 
   /**
    * Writes the terms, the records and the state that were set since the last commit, in this order.
    * @throws LMDB's errors. Only some of them may have been written then, and the rest is lost.
-   *   Every later commit fails too, because the owner believes that it has what was lost.
+   *   Every later commit fails too, because the owner believes that it has what was lost. So does
+   *   one after a failed checkpoint, and after a record of an unknown layout.
    */
   commit(): void {
-    if (this.#failure !== undefined) throw this.#failure.error;
+    const failure = this.#failure ?? this.#transactions.failure;
+    if (failure !== undefined) throw failure.error;
     this.#flush();
     this.#state.commit();
+  }
+
+  /** Begins to flush what has been committed, so that it survives a power cut. */
+  checkpoint(): void {
+    this.#transactions.checkpoint();
   }
 
   /** Writes the terms and the records. */
@@ -148,34 +164,38 @@ export class RecordFile<State> implements RecordStore {
       this.#writePending();
     } catch (error) {
       this.#failure ??= { error };
-      this.#state.distrust();
+      distrustState(this.#file);
       throw error;
     }
   }
 
   #writePending(): void {
     if (this.#pending.size === 0 && this.#pendingTerms.size === 0) return;
-    const [terms, records] = [[...this.#pendingTerms], [...this.#pending]];
+    const [terms, changes] = [[...this.#pendingTerms], [...this.#pending.values()]];
     this.#pendingTerms.clear();
     this.#pending.clear();
-    this.#pendingBytes = 0;
-    if (terms.length > 0) {
-      this.#root.transactionSync(() => {
-        for (const [partition, term] of terms) {
+    // The terms of all partitions have about ten pages.
+    this.#transactions.commit(
+      terms.length > 0 ? [terms] : [],
+      () => 3 * pathBytes,
+      (all) => {
+        for (const [partition, term] of all) {
           this.#termDb.putSync(partitionBytes(partition), encodeTerm(term));
         }
-      });
-    }
-    const hasAmpleSpace = this.#unmeasuredBytes > records.length * copiedBytes;
-    const size = hasAmpleSpace ? records.length : tightTransactionSize;
-    for (let first = 0; first < records.length; first += size) {
-      this.#root.transactionSync(() => {
-        for (const [key, pending] of records.slice(first, first + size)) this.#write(key, pending);
-      });
+      },
+    );
+    this.#apply(changes);
+    // The estimate is too high, so it must not be what makes the file look full.
+    if (2 * this.#grownBytes > Math.max(0, this.#space.freeBytes - 2 * this.#reserveBytes)) {
+      this.#measure();
     }
   }
 
-  #write(key: string, { record, indexed }: PendingRecord): void {
+  #apply(changes: readonly Change[]): void {
+    this.#transactions.commit(changes, costOf, (change) => this.#write(change));
+  }
+
+  #write([key, record, { indexed, valueBytes }]: Change): void {
     const dbKey = dbKeyOf(key);
     const tags = indexedTagsOf(record);
     for (const tag of indexed) {
@@ -184,39 +204,72 @@ export class RecordFile<State> implements RecordStore {
     for (const tag of tags) {
       if (!indexed.includes(tag)) this.#tagIndex.putSync(indexKeyOf(tag, dbKey), emptyValue);
     }
-    this.#records.putSync(dbKey, encodeRecord(record, this.layout));
+    const value = record?.value ?? emptyValue;
+    const chunked = value.length > maxInlineBytes ? value : emptyValue;
+    writeChunks(this.#chunks, dbKey, chunked, valueBytes > maxInlineBytes ? valueBytes : 0);
+    // LMDB merges pages only after a deletion. Without one, a tombstone would free nothing.
+    if (record === undefined || 2 * value.length < valueBytes) this.#records.removeSync(dbKey);
+    if (record === undefined) return;
+    const isInline = chunked === emptyValue;
+    const bytes = encodeRecord(isInline ? record : { ...record, value: emptyValue }, this.layout);
+    this.#records.putSync(dbKey, isInline ? bytes : chunkedEntry(bytes, value.length));
+  }
+
+  /** @returns undefined if the record is damaged. */
+  #read(dbKey: Buffer, entry: Buffer): SessionRecord | undefined {
+    const [bytes, chunkedBytes] = splitEntry(entry);
+    const record = this.#decode(bytes);
+    if (record === undefined || chunkedBytes === 0) return record;
+    const value = readChunks(this.#chunks, dbKey, chunkedBytes);
+    return value && { ...record, value };
+  }
+
+  /** A record of an unknown layout must not pass for a missing one, so it stops the store. */
+  #decode(bytes: Buffer): SessionRecord | undefined {
+    const record = decodeRecord(bytes);
+    try {
+      if (record === undefined) checkLayout(bytes);
+    } catch (error) {
+      this.#failure ??= { error };
+      throw error;
+    }
+    return record;
   }
 
   /**
    * Whether entries fit without using the last pages. Primaries refuse writes earlier, by
-   * `growthBytes`, but they learn of that late, and a burst can fill megabytes meanwhile.
+   * `growthBytes`, but the store of another may be larger.
    */
   hasSpaceFor(entries: readonly Entry[]): boolean {
-    let sizeBytes = 0;
-    for (const [, { value }] of entries) sizeBytes += estimatedBytesOf(value?.length ?? 0);
-    if (this.#unmeasuredBytes < sizeBytes) this.#measure();
-    if (this.#unmeasuredBytes >= sizeBytes) return true;
-    return entries.every(([key, { value }]) => {
-      const before = this.get(key);
-      return value === undefined || value.length <= (before?.value?.length ?? -1);
-    });
+    const fit = (beforeOf: (key: string) => SessionRecord | undefined): boolean =>
+      entries.reduce((sum, [key, record]) => {
+        return record.value === undefined ? sum : sum + growthOf(beforeOf(key), record);
+      }, 0) <= Math.max(0, this.#spareBytes);
+    return fit(() => undefined) || fit((key) => this.get(key));
   }
 
+  /** Call it only while no record is pending. */
   #measure(): void {
-    const { bytes, freeBytes: committedFreeBytes } = this.#space();
-    const freeBytes = committedFreeBytes - this.#pendingBytes;
-    const reserveBytes = Math.max(reserve.share * bytes, reserve.bytes);
-    // The second half of the reserve is only for writes that do not grow a record.
-    if (freeBytes >= reserveBytes) this.#growthBytes = Infinity;
-    else this.#growthBytes = freeBytes < reserveBytes / 2 ? 0 : reserve.growthBytes;
-    this.#unmeasuredBytes = freeBytes - deletionShare * reserveBytes;
+    this.#space = this.#transactions.measure();
+    this.#grownBytes = 0;
+  }
+
+  get #reserveBytes(): number {
+    const { bytes } = this.#space;
+    const leastBytes = reserve.bytes + reserve.values * this.maxValueBytes;
+    return Math.max(reserve.share * bytes, Math.min(leastBytes, bytes / 2));
+  }
+
+  /** By how much the records may still grow. */
+  get #spareBytes(): number {
+    return this.#space.freeBytes - this.#grownBytes - copyShare * this.#reserveBytes;
   }
 
   *list({ partition, after }: Cursor): Iterable<Entry> {
     this.#flush();
     const start = after === undefined ? partitionBytes(partition) : justAfter(dbKeyOf(after));
     for (const entry of this.#records.getRange({ start, end: partitionBytes(partition + 1) })) {
-      const record = decodeRecord(entry.value);
+      const record = this.#read(entry.key, entry.value);
       if (record !== undefined) yield [keyOf(entry.key), record];
     }
   }
@@ -246,22 +299,23 @@ export class RecordFile<State> implements RecordStore {
 
   /** Copies only the first bytes: the values of one tag may fill the whole file. */
   withoutValue(key: string): SessionRecord | undefined {
-    const bytes = this.#records.getBinaryFast(dbKeyOf(key));
+    const entry = this.#records.getBinaryFast(dbKeyOf(key));
+    if (entry === undefined) return undefined;
     // LMDB reuses its buffer, and only `length` says where this record ends.
-    const record =
-      bytes && decodeRecord(bytes.subarray(0, Math.min(bytes.length, maxBytesBeforeValue)));
+    const [bytes] = splitEntry(entry.subarray(0, entry.length));
+    const record = this.#decode(bytes.subarray(0, maxBytesBeforeValue));
     return record && { ...record, value: record.value && emptyValue };
   }
 
   drop(partition: number, count: number): number {
     // The saved state must not call the partition in sync any more.
     this.commit();
-    const batch: Deletion[] = [];
+    const batch: Change[] = [];
     for (const [key, record] of this.list({ partition })) {
-      batch.push([key, indexedTagsOf(record)]);
+      batch.push([key, undefined, storedOf(record)]);
       if (batch.length >= count) break;
     }
-    this.#deleteAll(batch);
+    this.#free(batch);
     return batch.length;
   }
 
@@ -269,16 +323,29 @@ export class RecordFile<State> implements RecordStore {
     return this.#purgedBeforeMs;
   }
 
-  /** By how much a value may grow, at the last measurement. Infinity if new records fit too. */
+  /** By how much a value may grow. Infinity if new records fit too. */
   get growthBytes(): number {
-    return this.#growthBytes;
+    const freeBytes = this.#space.freeBytes - this.#grownBytes;
+    if (freeBytes >= this.#reserveBytes) return Infinity;
+    // The second half of the reserve is only for writes that do not grow a record.
+    return freeBytes < this.#reserveBytes / 2 ? 0 : reserve.growthBytes;
+  }
+
+  /**
+   * How many writes a primary may have in flight, so that those of all primaries fit. Otherwise
+   * owners would drop some, which ends terms and so fails other calls too.
+   */
+  get maxWritesInFlight(): number {
+    const growthBytes = Math.min(this.growthBytes, this.maxValueBytes);
+    if (growthBytes === 0) return Infinity;
+    return Math.max(1, Math.floor(this.#spareBytes / writerCount / storedBytesOf(growthBytes)));
   }
 
   /** The number of records, tombstones included, and how many of their average size would fit. */
   get stats(): { readonly entries: number; readonly capacity: number } {
     const entries = statsOf(this.#records).get("entryCount") ?? 0;
-    const { bytes, freeBytes } = this.#space();
-    const share = (bytes - freeBytes) / (bytes - Math.max(reserve.share * bytes, reserve.bytes));
+    const { bytes, freeBytes } = this.#transactions.measure();
+    const share = (bytes - freeBytes) / (bytes - this.#reserveBytes);
     return {
       entries,
       capacity: entries === 0 ? 0 : Math.max(entries, Math.round(entries / share)),
@@ -286,81 +353,65 @@ export class RecordFile<State> implements RecordStore {
   }
 
   /**
-   * The file's size plus the volume's free space, and how much of that is unused. LMDB reuses free
-   * pages.
-   */
-  #space(): { readonly bytes: number; readonly freeBytes: number } {
-    const { bavail, bsize } = statfsSync(dirname(this.#file));
-    const usedBytes = [this.#records, this.#tagIndex].reduce((sum, it) => sum + usedBytesOf(it), 0);
-    const bytes = statSync(this.#file).size + bavail * bsize;
-    return { bytes, freeBytes: bytes - usedBytes };
-  }
-
-  /**
-   * Scans the next `count` records, and deletes those whose retention has passed.
-   * @returns How many it deleted.
+   * Scans the next `count` records, and frees what `afterSweep` says, and damaged ones.
+   * @returns How many it changed.
    */
   purgeExpired(count: number, nowEpochMs: number): number {
     this.#flush();
     this.#purgedBeforeMs = nowEpochMs;
-    this.#measure();
-    const expired: Deletion[] = [];
+    const changes: Change[] = [];
     let next: Buffer = emptyValue;
-    let remainingBytes = maxScannedBytes;
-    for (const { key, value } of this.#records.getRange({
-      start: this.#purgeCursor,
-      limit: count,
-    })) {
-      const record = decodeRecord(value);
-      const isExpired = record === undefined || retainedUntilMs(record) < nowEpochMs;
-      if (isExpired) expired.push([keyOf(key), indexedTagsOf(record)]);
+    const range = this.#records.getRange({ start: this.#purgeCursor, limit: count });
+    for (const { key, value: entry } of range) {
+      const [bytes, chunkedBytes] = splitEntry(entry);
+      const record = this.#decode(bytes);
+      const swept = record && afterSweep(record, nowEpochMs);
+      if (swept === undefined || swept !== record) {
+        const { indexed, valueBytes } = storedOf(record);
+        changes.push([keyOf(key), swept, { indexed, valueBytes: valueBytes + chunkedBytes }]);
+      }
       next = justAfter(key);
-      remainingBytes -= value.length;
-      if (remainingBytes <= 0) break;
     }
     this.#purgeCursor = next;
-    this.#deleteAll(expired);
-    return expired.length;
+    this.#free(changes);
+    this.#measure();
+    return changes.length;
   }
 
   /** Writes that were not committed are lost. */
-  async close(): Promise<void> {
-    await this.#root.close();
-    flushFile(this.#file);
+  close(): Promise<void> {
+    return this.#transactions.close();
   }
 
-  /**
-   * Records that cannot be deleted now, because the volume is full, are found again by a later
-   * scan.
-   */
-  #deleteAll(all: readonly Deletion[]): void {
-    for (let first = 0; first < all.length; first += tightTransactionSize) {
-      const batch = all.slice(first, first + tightTransactionSize);
-      if (this.#deleteBatch(batch) === undefined) continue;
-      // On a full volume a batch may not fit. A single deletion needs few pages, and frees some.
-      const errors = batch.flatMap((it) => this.#deleteBatch([it]) ?? []);
-      const [error] = errors;
-      if (error !== undefined && errors.length === batch.length) throw error;
-    }
+  /** Records that cannot be freed now, because the volume is full, are found by a later scan. */
+  #free(changes: readonly Change[]): void {
+    const errorsOf = (some: readonly Change[]): unknown[] => {
+      try {
+        this.#apply(some);
+        return [];
+      } catch (error) {
+        return [error];
+      }
+    };
+    if (errorsOf(changes).length === 0) return;
+    this.#transactions.dropBallast();
+    const errors = changes.flatMap((it) => errorsOf([it]));
+    if (errors.length < changes.length) return;
+    throw new Error("records cannot be taken out", { cause: errors[0] });
   }
+}
 
-  /** Deletes records in one transaction. Returns the error if it failed. */
-  #deleteBatch(all: readonly Deletion[]): Error | undefined {
-    try {
-      this.#root.transactionSync(() => {
-        for (const it of all) this.#delete(...it);
-      });
-      return undefined;
-    } catch (cause) {
-      return new Error("records cannot be taken out", { cause });
-    }
-  }
+function storedOf(record: SessionRecord | undefined): Stored {
+  return { indexed: indexedTagsOf(record), valueBytes: record?.value?.length ?? 0 };
+}
 
-  #delete(key: string, tags: readonly string[]): void {
-    const dbKey = dbKeyOf(key);
-    for (const tag of tags) this.#tagIndex.removeSync(indexKeyOf(tag, dbKey));
-    this.#records.removeSync(dbKey);
-  }
+/** An upper estimate of the pages that a change copies or frees. */
+function costOf([, record, { indexed, valueBytes }]: Change): number {
+  const tags = indexedTagsOf(record);
+  const sharedTags = indexed.reduce((count, tag) => count + Number(tags.includes(tag)), 0);
+  const sizeBytes = Math.max(valueBytes, record?.value?.length ?? 0);
+  const paths = 1 + tags.length + indexed.length - 2 * sharedTags;
+  return (sizeBytes > maxInlineBytes ? paths + 1 : paths) * pathBytes + storedBytesOf(sizeBytes);
 }
 
 /** The LMDB key of a record: its partition, big-endian, and its key. */
@@ -378,9 +429,15 @@ function indexedTagsOf(record: SessionRecord | undefined): readonly string[] {
   return [...tags, ...formerTags, ...retainedTags.map(({ tag }) => tag)];
 }
 
-/** Doubled, because pages may be half empty. */
-function estimatedBytesOf(valueBytes: number): number {
-  return 2 * (recordHeadBytes + valueBytes);
+/** The pages that a record takes, at most. One that shares its page may leave it half empty. */
+function storedBytesOf(valueBytes: number): number {
+  const sizeBytes = recordHeadBytes + valueBytes;
+  return Math.ceil(Math.min(2 * sizeBytes, 1.02 * sizeBytes + pageBytes));
+}
+
+function growthOf(before: SessionRecord | undefined, { value }: SessionRecord): number {
+  const formerBytes = before === undefined ? 0 : storedBytesOf(before.value?.length ?? 0);
+  return Math.max(0, storedBytesOf(value?.length ?? 0) - formerBytes);
 }
 
 function encodeTerm(term: number): Buffer {
@@ -403,18 +460,4 @@ function partitionBytes(partition: number): Buffer {
 
 function justAfter(dbKey: Buffer): Buffer {
   return Buffer.concat([dbKey, Buffer.alloc(1)]);
-}
-
-/** The size of a database's pages. */
-function usedBytesOf(list: Database<Buffer, Buffer>): number {
-  const stats = statsOf(list);
-  const names = ["pageSize", "treeBranchPageCount", "treeLeafPageCount", "overflowPages"];
-  const [size = 0, ...counts] = names.map((name) => stats.get(name) ?? 0);
-  return size * counts.reduce((sum, count) => sum + count, 0);
-}
-
-/** The numeric statistics of a database, under LMDB's names. */
-function statsOf(list: Database<Buffer, Buffer>): ReadonlyMap<string, number> {
-  const all = Object.entries<unknown>(list.getStats());
-  return new Map(all.flatMap(([name, it]) => (typeof it === "number" ? [[name, it]] : [])));
 }

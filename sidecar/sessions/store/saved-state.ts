@@ -7,35 +7,36 @@
  */
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { deserialize, serialize } from "node:v8";
-import type { Database } from "lmdb";
 import type { StateStore } from "./records/index.ts";
+import type { Table, Transactions } from "./transactions.ts";
 
-/** Change it with the type of the state. A state with another version is ignored. */
-const layoutVersion = 1;
-
+/** It is stored with its field names, so a change needs a new `formatVersion` (flushed-file.ts). */
 interface Stored<State> {
-  /** The layout version and the host's boot id. */
-  readonly writtenBy: string;
+  /** The host's boot id. */
+  readonly boot: string;
   readonly state: State;
 }
 
 /** Buffers the newest state until `commit`. */
 export class SavedState<State> implements StateStore<State> {
   readonly saved: State | undefined;
-  readonly #db: Database<Buffer, Buffer>;
+  readonly last: State | undefined;
+  readonly #transactions: Transactions;
+  readonly #table: Table;
   readonly #key = Buffer.from("state");
-  readonly #writtenBy: string;
-  /** The path of an empty marker file, which needs no space on a full volume. */
-  readonly #failureMarker: string;
+  readonly #file: string;
+  readonly #boot: string;
   #pending: State | undefined;
 
-  constructor(db: Database<Buffer, Buffer>, file: string, boot: string) {
-    this.#db = db;
-    this.#writtenBy = `${layoutVersion} ${boot}`;
-    this.#failureMarker = `${file}.failed`;
-    const bytes = existsSync(this.#failureMarker) ? undefined : db.getBinary(this.#key);
-    const stored: unknown = bytes && deserialize(bytes);
-    this.saved = isWrittenBy<State>(stored, this.#writtenBy) ? stored.state : undefined;
+  constructor(transactions: Transactions, file: string, boot: string) {
+    this.#transactions = transactions;
+    this.#table = transactions.openTable("state");
+    this.#file = file;
+    this.#boot = boot;
+    const bytes = existsSync(markerOf(file)) ? undefined : this.#table.getBinary(this.#key);
+    const stored: Stored<State> | undefined = bytes && deserialize(bytes);
+    this.last = stored?.state;
+    this.saved = stored?.boot === boot ? stored.state : undefined;
   }
 
   save(state: State): void {
@@ -47,25 +48,26 @@ export class SavedState<State> implements StateStore<State> {
     const state = this.#pending;
     if (state === undefined) return;
     this.#pending = undefined;
-    const stored: Stored<State> = { writtenBy: this.#writtenBy, state };
+    const stored: Stored<State> = { boot: this.#boot, state };
     try {
-      this.#db.putSync(this.#key, serialize(stored));
+      const put = (bytes: Buffer): void => void this.#table.putSync(this.#key, bytes);
+      this.#transactions.commit([serialize(stored)], ({ length }) => 2 * length, put);
     } catch {
       // Only the next process needs the state. This one must continue, because only it can free
       // space.
-      this.distrust();
+      distrustState(this.#file);
       return;
     }
-    rmSync(this.#failureMarker, { force: true });
-  }
-
-  /** Call it after a failed write, so that the next process does not trust the state. */
-  distrust(): void {
-    writeFileSync(this.#failureMarker, "");
+    rmSync(markerOf(this.#file), { force: true });
   }
 }
 
-function isWrittenBy<State>(stored: unknown, writtenBy: string): stored is Stored<State> {
-  const isObject = typeof stored === "object" && stored !== null;
-  return isObject && "writtenBy" in stored && stored.writtenBy === writtenBy;
+/** Call it after a failed write or a rollback, so that the state is not used any more. */
+export function distrustState(file: string): void {
+  writeFileSync(markerOf(file), "");
+}
+
+/** The path of an empty file, which needs no space on a full volume. */
+function markerOf(file: string): string {
+  return `${file}.failed`;
 }

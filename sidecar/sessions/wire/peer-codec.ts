@@ -208,6 +208,7 @@ function readResponse(message: wire.PeerMessage): RingResponse {
         type,
         call,
         inSync: it.inSync,
+        mayLackWrites: it.mayLackWrites,
         view: readView(message.view),
         next: it.next && readCursor(it.next),
         terms: new Map(it.terms.map(readClaim).map(({ partition, term }) => [partition, term])),

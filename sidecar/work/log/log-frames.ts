@@ -3,11 +3,15 @@
  * detect a frame that a power cut or a kill has torn. Numbers are little-endian.
  *
  *     frame:  u32 length of the body · u32 CRC-32 of the body · body
- *     body:   u8 1 for a snapshot · u16 length of the queue's name · name · entries
+ *     body:   u8 twice the version, plus 1 for a snapshot
+ *             · u16 length of the queue's name · name · entries
  *     entry:  u16 length of the key · u32 length of the value, or `tombstone` · f64 time
  *             · key · value
+ *
+ * The version covers the values too. Every later one must keep a frame's first nine bytes.
  */
 import { crc32 } from "node:zlib";
+import { UnknownFormatError } from "../../../runtime/pure/unknown-format.ts";
 
 /** One entry of a frame. */
 export interface LogEntry {
@@ -26,6 +30,8 @@ export interface Frame {
   readonly items: readonly LogEntry[];
 }
 
+/** Raise it when an older release would misread a frame, an item or a replica's header. */
+const formatVersion = 0;
 const headerBytes = 8;
 const entryHeaderBytes = 14;
 const tombstone = 0xffff_ffff;
@@ -53,7 +59,7 @@ export function encodeFrame(frame: Frame): Buffer {
   const end =
     last === undefined ? headerBytes + 3 + Buffer.byteLength(queue) : last.offset + last.bytes;
   const buffer = Buffer.allocUnsafe(end);
-  buffer.writeUInt8(Number(isSnapshot), headerBytes);
+  buffer.writeUInt8(2 * formatVersion + Number(isSnapshot), headerBytes);
   buffer.writeUInt16LE(Buffer.byteLength(queue), headerBytes + 1);
   buffer.write(queue, headerBytes + 3);
   for (const [index, { key, bytes, writtenAtMs }] of items.entries()) {
@@ -78,6 +84,7 @@ export interface DecodedFrame extends Frame {
 /**
  * Yields the frames with a valid checksum, up to the first impossible length. Values are views of
  * `file`.
+ * @throws {UnknownFormatError}
  */
 export function* decodeFrames(file: Buffer): Iterable<DecodedFrame> {
   let start = 0;
@@ -91,7 +98,16 @@ export function* decodeFrames(file: Buffer): Iterable<DecodedFrame> {
   }
 }
 
+/** Whether the first bytes of a segment name another version. Only the checksum proves it. */
+export function seemsUnknown(head: Buffer): boolean {
+  return (head[headerBytes] ?? 2 * formatVersion) >> 1 !== formatVersion;
+}
+
 function decodeBody(body: Buffer): Frame {
+  const version = body.readUInt8(0) >> 1;
+  if (version !== formatVersion) {
+    throw new UnknownFormatError("the log with its queues", version, [formatVersion]);
+  }
   const itemsOffset = 3 + body.readUInt16LE(1);
   const items: LogEntry[] = [];
   for (let offset = itemsOffset; offset < body.length; ) {
@@ -107,7 +123,7 @@ function decodeBody(body: Buffer): Frame {
   }
   return {
     queue: body.toString("utf8", 3, itemsOffset),
-    isSnapshot: body.readUInt8(0) === 1,
+    isSnapshot: body.readUInt8(0) % 2 === 1,
     items,
   };
 }

@@ -43,6 +43,7 @@
  * - A frame is torn or corrupt: recovery skips a frame with a wrong checksum, and stops reading a
  *   segment at an impossible length. It saves the segment as `NAME.unreadable`, logs an error, and
  *   truncates it after its last valid frame.
+ * - A frame has an unknown version: the log is not opened, and so nothing is deleted.
  * - An append fails: the partial frame is truncated, or else the segment is sealed, and `write`
  *   rejects. A failed background sync makes the next write fail. The queue then refuses adds, and
  *   retries that write (sidecar/work/replication/replica-log.ts). Earlier
@@ -53,9 +54,10 @@
  * The design is that of a log-structured store. See M. Rosenblum, J. Ousterhout, "The Design and
  * Implementation of a Log-Structured File System", 1992; J. Sheehy, D. Smith, "Bitcask", 2010.
  */
-import { readdirSync, readFileSync } from "node:fs";
+import { closeSync, openSync, readdirSync, readFileSync, readSync } from "node:fs";
 import { join } from "node:path";
 import type { Logger } from "../../../runtime/index.ts";
+import { UnknownFormatError } from "../../../runtime/pure/unknown-format.ts";
 import { type LogFileHandle, type LogFileSystem, nodeFileSystem } from "./log-file-system.ts";
 import {
   encodeFrame,
@@ -64,6 +66,7 @@ import {
   layoutOf,
   type DecodedFrame,
   type LogEntry,
+  seemsUnknown,
 } from "./log-frames.ts";
 
 /** Space that the log leaves free. The volume has other files, and a full one would end the pod. */
@@ -450,6 +453,29 @@ export function readQueues(
     }
   }
   return queues;
+}
+
+/**
+ * Why the log in a folder cannot be opened, if another release has written it. Each process starts
+ * its own segments, so their first frames tell.
+ */
+export function unknownFormatIn(folder: string): string | undefined {
+  try {
+    for (const name of readdirSync(folder).filter((it) => segmentName.test(it))) {
+      const [path, head] = [join(folder, name), Buffer.alloc(16)];
+      const fd = openSync(path, "r");
+      try {
+        readSync(fd, head);
+      } finally {
+        closeSync(fd);
+      }
+      if (seemsUnknown(head)) Array.from(decodeFrames(readFileSync(path)));
+    }
+  } catch (error) {
+    // Opening the log reports any other error.
+    if (error instanceof UnknownFormatError) return error.message;
+  }
+  return undefined;
 }
 
 /** Runs jobs one at a time, in order. A job that fails does not affect the next. */

@@ -1,11 +1,11 @@
 /** Records of a simulated pod, as its disk has them. */
 import {
+  afterSweep,
   compareRecords,
   type Cursor,
   type Entry,
   partitionOf,
   type RecordStore,
-  retainedUntilMs,
   type SessionRecord,
 } from "../../../sidecar/sessions/store/records/index.ts";
 
@@ -62,7 +62,9 @@ export class MemoryStore implements RecordStore {
     this.purgedBeforeMs = nowEpochMs;
     for (const records of this.#partitions.values()) {
       for (const [key, record] of records) {
-        if (retainedUntilMs(record) < nowEpochMs) records.delete(key);
+        const swept = afterSweep(record, nowEpochMs);
+        if (swept === undefined) records.delete(key);
+        else if (swept !== record) records.set(key, swept);
       }
     }
   }

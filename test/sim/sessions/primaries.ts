@@ -19,6 +19,12 @@ export class Primaries {
     this.#latest.set(partition, { pod, term });
   }
 
+  /** Its last terms may have been lost with the disks that had them. */
+  forgetTerm(partition: number): void {
+    const latest = this.#latest.get(partition);
+    if (latest !== undefined) this.#latest.set(partition, { ...latest, term: 0 });
+  }
+
   /** Checks an entry that a program can use now. */
   checkUsable({ key, pod }: CacheEntry): void {
     const latest = this.#latest.get(partitionOf(key))?.pod;

@@ -78,6 +78,8 @@ export class ReliefPod {
   podNumber = 0;
   /** Its node is dead, so it does not start again. */
   isDead = false;
+  /** Whether one of its processes has reported that writes may be lost. */
+  hasReportedLoss = false;
   readonly #terms = new Map<number, number>();
   readonly #simulation: Simulation;
   readonly #tier: ReliefPods;
@@ -165,6 +167,7 @@ export class ReliefPod {
       if (isNew) this.#simulation.onElected(partition, this.process.name, term);
       this.#terms.set(partition, term);
     }
+    this.hasReportedLoss ||= engine.owner.lossAtMs !== undefined;
     for (const effect of effects) {
       if (effect.type === "peer") this.#post(effect.to, effect.message, sender);
       else if (effect.type === "send") this.channels.get(effect.channel)?.send(effect.message);

@@ -13,6 +13,16 @@ export class Replicas {
     this.#tier = tier;
   }
 
+  /** The versions that have been shown until now. */
+  get versions(): ReadonlyMap<string, Stamp> {
+    return new Map(this.#versions);
+  }
+
+  /** The writes of a key may have been lost. */
+  forget(key: string): void {
+    this.#versions.delete(key);
+  }
+
   shown(key: string, version: Stamp): void {
     this.#versions.set(key, laterStamp(this.#versions.get(key) ?? noStamp, version));
   }

@@ -9,7 +9,8 @@
  * fast, and with reserved keys. Fronts subscribe to events in the seeds that end in 500 to 999. In
  * those that end in 7,000 to 7,999, five members have zones, which change during storms and in
  * place of the single fault `membersChanged`. In those that end in 6,000 to 6,999, programs send
- * the operations of the Redis listener.
+ * the operations of the Redis listener. Two seeds in 20 cut the power of one, two or all members
+ * (power-cuts.ts): those with the remainder 16 on a calm network, and those with 11 in a storm.
  *
  * Checkers:
  * - `linearizable`: the history of all programs, with cache hits, expiry, touches and tags.
@@ -22,6 +23,8 @@
  * - `newest-record`: no store replaces a record by an older one.
  * - `reservation`: revoking a tag finds a reserved key, and no session appears under it later.
  * - `events`: a subscribed front gets the event of each write, or `missed` after it.
+ * - `power-cut`: what a program could read at the last checkpoint survives any power cut.
+ * - `loss-report`: a power cut of two owners is reported, and that of one is not.
  * - `lost-value`: 5 s after a Valkey has lost a value, no front serves it.
  *
  * With a Valkey, the faults of server-faults.ts are added to all of these.
@@ -36,6 +39,7 @@ import { EventLedger } from "./events.ts";
 import { type Fault, Faults, promisedWaitsMs } from "./faults.ts";
 import { Front } from "./front.ts";
 import { Network } from "./network.ts";
+import { PowerCuts } from "./power-cuts.ts";
 import { Primaries } from "./primaries.ts";
 import { type Key, Observations, Program } from "./program.ts";
 import { raceReservations } from "./reservations.ts";
@@ -51,6 +55,8 @@ export interface SessionsFacts {
   readonly hits: number;
   readonly unknown: number;
   readonly epochs: number;
+  /** How many members lost power together, for each power cut. */
+  readonly powerCuts: readonly number[];
   /** Only of a run with a single fault. */
   readonly single?: { readonly fault: Fault | ServerFault; readonly longestWaitMs: number };
 }
@@ -101,6 +107,7 @@ class Run {
   readonly #replicas: Replicas;
   readonly #keys: readonly Key[];
   #serverFaults: ServerFaults | undefined;
+  #powerCuts: PowerCuts | undefined;
   #violation: SimResult["violation"];
 
   constructor(seed: number, { hasServer }: { readonly hasServer: boolean }) {
@@ -130,7 +137,7 @@ class Run {
     };
     this.#keys = keys;
     this.#expiring = keys.filter(({ use }) => use === "expiry").map(({ name }) => name);
-    const memberCount = seed % 20 === 2 ? 1 : random.pick([3, 3, 3, 5]);
+    const memberCount = seed % 20 === 2 || seed % 200 === 116 ? 1 : random.pick([3, 3, 3, 5]);
     this.#tier = new ReliefPods(this.#simulation, hasZones(seed) ? 5 : memberCount);
     this.#replicas = new Replicas(this.#tier);
     if (!hasServer) this.#checkReplicas();
@@ -160,8 +167,10 @@ class Run {
       world.run(calmFromMs + calmMs, () => this.#violation !== undefined);
       if (this.#notRecovered === undefined) break;
     }
-    const history = this.#serverFaults?.withLosses([...seen.history]) ?? [...seen.history];
+    const losing = this.#serverFaults ?? this.#powerCuts;
+    const history = losing?.withLosses([...seen.history]) ?? [...seen.history];
     this.#checkHistory(this.#hasWrongClocks ? history.filter(isWrite) : history);
+    if (this.#notRecovered === undefined) this.#powerCuts?.checkReport();
     this.#simulation.events?.check();
     const late = this.#notRecovered;
     if (late !== undefined) this.#fail("recovery", `${late}, long after the last fault`);
@@ -180,6 +189,7 @@ class Run {
       hits: seen.hits,
       unknown: history.filter(({ endMs }) => endMs === null).length,
       epochs: this.#tier.epoch.number - 1,
+      powerCuts: this.#powerCuts?.sizes ?? [],
       ...(single !== undefined && { single: { fault: single, longestWaitMs } }),
     };
     return { seed: this.#seed, events: world.eventCount, facts, violation: this.#violation };
@@ -233,7 +243,8 @@ class Run {
       if (entry === undefined) continue;
       this.#primaries.checkUsable(entry);
       // An expired record is not copied.
-      if (!this.#expiring.includes(key)) this.#replicas.shown(key, entry.version);
+      if (!this.#expiring.includes(key) && this.#powerCuts?.mayShowLost(key) !== true)
+        this.#replicas.shown(key, entry.version);
       if (!this.#keys.some(({ name }) => name === key)) continue;
       const [client, value] = [front.process.name, Buffer.from(entry.value).toString()];
       this.#seen.history.add({ kind: "get", value, key, client, startMs: nowMs, endMs: nowMs });
@@ -272,9 +283,20 @@ class Run {
       for (const atMs of [firstMs, firstMs + 6_000]) world.at(atMs, () => faults.aim(story));
       return;
     }
-    const stories = [...Object.values(singles), ...sequences];
-
-    const menu = [random.pick(stories), random.pick(stories), random.pick(aimed)];
+    if (server === undefined && hasPowerCuts(this.#seed)) {
+      const watchers = { replicas: this.#replicas, primaries: this.#primaries };
+      const parties = { ...watchers, tier: this.#tier, keys };
+      this.#powerCuts = new PowerCuts(this.#simulation, parties, calmFromMs);
+      if (this.#seed % 20 === 16) return;
+    }
+    // A replaced pod that still runs is only kept out by owners that remember its successor.
+    const own = this.#powerCuts === undefined ? sequences : faults.sequences;
+    const stories = [...Object.values(singles), ...own];
+    const menu = [
+      random.pick(stories),
+      random.pick(stories),
+      random.pick(this.#powerCuts ? own : aimed),
+    ];
     if (hasZones(this.#seed)) menu.push(faults.zoneChanged);
     const gapMs = random.pick([800, 3_000, 12_000]);
     for (let atMs = firstMs; atMs < calmFromMs; atMs += gapMs * random.next()) {
@@ -309,6 +331,10 @@ function hasZones(seed: number): boolean {
 
 function hasRedis(seed: number): boolean {
   return Math.floor(seed / 1_000) % 10 === 6;
+}
+
+function hasPowerCuts(seed: number): boolean {
+  return seed % 20 === 11 || seed % 20 === 16;
 }
 
 function hasLimits(seed: number): boolean {

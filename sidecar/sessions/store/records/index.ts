@@ -6,6 +6,7 @@
 export { keyHash } from "./key-hash.ts";
 export { hashLatin1, partitionCount, partitionOf } from "./partitions.ts";
 export {
+  afterSweep,
   compareRecords,
   type Entry,
   latestExpiryMs,

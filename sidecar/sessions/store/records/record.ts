@@ -85,9 +85,27 @@ export function latestExpiryMs({ expiresAtMs, formerExpiryMs = 0 }: SessionRecor
 export function retainedUntilMs(record: SessionRecord): number {
   const { value, firstVersion } = record;
   const expiresAtMs = latestExpiryMs(record);
-  const lifetimeMs =
-    value === undefined ? Math.max(0, expiresAtMs - stampMs(firstVersion)) : Infinity;
+  // A session that has lost its value in `afterSweep` differs from a deletion by its two expiries.
+  const isDeletion = value === undefined && record.hardExpiresAtMs <= record.expiresAtMs;
+  const lifetimeMs = isDeletion ? Math.max(0, expiresAtMs - stampMs(firstVersion)) : Infinity;
   return expiresAtMs + Math.min(lifetimeMs, retentionMs);
+}
+
+/** A value is retained this long after its expiry, because the clock of a primary may be behind. */
+const valueRetentionMs = 10_000;
+
+/**
+ * What an owner still stores of a record. An expired session becomes a tombstone with the same
+ * place in the order, because a former expiry may retain it for weeks.
+ */
+export function afterSweep(record: SessionRecord, nowEpochMs: number): SessionRecord | undefined {
+  const untilMs = retainedUntilMs(record);
+  if (untilMs < nowEpochMs) return undefined;
+  if (record.value === undefined || record.expiresAtMs + valueRetentionMs >= nowEpochMs) {
+    return record;
+  }
+  const tombstone = { ...record, value: undefined };
+  return retainedUntilMs(tombstone) === untilMs ? tombstone : record;
 }
 
 /**

@@ -38,5 +38,7 @@ export interface TermStore {
 export interface StateStore<State> {
   /** Undefined if the store is new, or may have lost a commit. */
   readonly saved: State | undefined;
+  /** Also from before a reboot, if the store was closed in order. @default none */
+  readonly last?: State | undefined;
   save(state: State): void;
 }

@@ -331,7 +331,7 @@ describe("a session that pods share", () => {
     const restarted = ["relief-0", "relief-1"];
     for (const nodeId of restarted) {
       await rig.kill(nodeId);
-      // Their files were written by another start of the machine, which did not keep them whole.
+      // Their files were written by another start of the machine.
       writeFileSync(join(folder, nodeId, "sessions", "web.mdb.state"), "another start");
     }
     await rig.cluster.time.elapse(10_000);

@@ -1,3 +1,5 @@
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import {
   encodePeerMessages,
@@ -6,6 +8,7 @@ import {
 import { RecordFile } from "../../../../../sidecar/sessions/store/record-file.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
+import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 test("a front cannot use the protocol between relief pods", async () => {
   const rig = await SharedSessionsRig.start(3);
@@ -68,4 +71,33 @@ test("a relief pod that is left alone is not ready, until its partitions have pr
   for (const pod of ["relief-1", "relief-2"]) await rig.startPod(pod);
   await time.elapse(12_000);
   expect(rig.reasonsOf("relief-0")).toEqual([]);
+});
+
+test("sessions survive a power cut of all relief pods, and only a cut of two is reported", async () => {
+  const folder = temporaryFolder();
+  const rig = await SharedSessionsRig.start(3, folder);
+  const all = ["relief-0", "relief-1", "relief-2"];
+  await rig.write("web-0", "ann", "a");
+  const isReportedAfter = async (pods: readonly string[], marker: string): Promise<boolean> => {
+    for (const pod of pods) await rig.kill(pod);
+    for (const pod of pods) writeFileSync(join(folder, pod, "sessions/web.mdb.state"), marker);
+    for (const pod of pods) await rig.startPod(pod);
+    await rig.cluster.time.elapse(6_000);
+    expect(await rig.read("web-1", "ann")).toMatch(/^a /);
+    return all.some((it) => rig.tiersOf(it).reliefViews[0]?.hasLostWrites);
+  };
+  expect(await isReportedAfter(["relief-0"], "the boot before")).toBe(false);
+  expect(await isReportedAfter(all, "the boot before")).toBe(true);
+});
+
+test("a pod whose file has an unknown format keeps it, and says why it is not ready", async () => {
+  const folder = temporaryFolder();
+  const rig = await SharedSessionsRig.start(1, folder);
+  await rig.kill("relief-0");
+  writeFileSync(join(folder, "relief-0/sessions/web.mdb.format"), "77");
+  await rig.startPod("relief-0");
+  await rig.cluster.time.elapse(2_000);
+  expect(rig.reasonsOf("relief-0")).toEqual([expect.stringContaining("format 77")]);
+  expect(rig.tiersOf("relief-0").reliefStates[0]?.unknownFormat).toContain("format 77");
+  expect(existsSync(join(folder, "relief-0/sessions/web.mdb"))).toBe(true);
 });

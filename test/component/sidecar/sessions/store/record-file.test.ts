@@ -1,6 +1,7 @@
 import { join } from "node:path";
+import { UnknownFormatError } from "../../../../../runtime/pure/unknown-format.ts";
 import fc from "fast-check";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
   partitionCount,
   partitionOf,
@@ -8,6 +9,7 @@ import {
 } from "../../../../../sidecar/sessions/store/records/index.ts";
 import { encodeRecord, decodeRecord } from "../../../../../sidecar/sessions/store/record-bytes.ts";
 import { RecordFile } from "../../../../../sidecar/sessions/store/record-file.ts";
+import { SeededRandom } from "../../../../support/seeded-random.ts";
 import { smallVolume } from "../../../../support/small-volume.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
@@ -27,7 +29,9 @@ const records: fc.Arbitrary<SessionRecord> = fc.record({
   tags: fc.uniqueArray(tags),
   formerTags: fc.subarray(["tag-0004"]),
   value: fc.option(
-    fc.uint8Array().map((bytes) => Buffer.from(bytes)),
+    fc
+      .tuple(fc.constantFrom(0, 0, 3_060, 4_060, 9_000), fc.uint8Array())
+      .map(([sizeBytes, end]) => Buffer.concat([Buffer.alloc(sizeBytes, 7), end])),
     { nil: undefined },
   ),
   isRevoked: fc.boolean(),
@@ -36,8 +40,8 @@ const keys = fc.constantFrom("a", "b", "\u0000\u00ff", "the fourth key of twenty
 
 const allPartitions = new Set(Array.from({ length: partitionCount }, (_, index) => index));
 
-function openFile(folder: string): RecordFile<unknown> {
-  const file = new RecordFile(join(folder, "x.mdb"));
+function openFile(folder: string, options = {}): RecordFile<unknown> {
+  const file = new RecordFile(join(folder, "x.mdb"), options);
   onTestFinished(() => file.close());
   return file;
 }
@@ -200,17 +204,6 @@ test.skipIf(process.getuid?.() !== 0)(
   },
 );
 
-test("large records are purged in small batches to limit memory", () => {
-  const file = openFile(temporaryFolder());
-  const version = { low: 1, high: 1 };
-  const record = { firstVersion: version, version, expiresAtMs: 1_000, hardExpiresAtMs: 1_000 };
-  for (let index = 0; index < 40; index += 1) {
-    file.put([`key ${index}`, { ...record, value: Buffer.alloc(1_048_576) }], undefined);
-  }
-  const forgotten = Array.from({ length: 4 }, () => file.purgeExpired(1_000, 400_000));
-  expect(forgotten).toEqual([16, 16, 8, 0]);
-});
-
 test("records and terms survive a restart, and records are purged 5 minutes after expiry", async () => {
   const folder = temporaryFolder();
   const first = new RecordFile(join(folder, "x.mdb"));
@@ -240,3 +233,85 @@ test("records and terms survive a restart, and records are purged 5 minutes afte
   expect(file.get("key 0")).toBeUndefined();
   expect(file.get("key 99")).toBeDefined();
 });
+
+const version = { low: 1, high: 1 };
+const session = { firstVersion: version, version, expiresAtMs: 1e6, hardExpiresAtMs: 1e9 };
+
+test("a record of an unknown layout stops the store, and is not deleted", async () => {
+  const folder = temporaryFolder();
+  const first = new RecordFile(join(folder, "x.mdb"));
+  first.layout = { version: 99, write: (to, at) => void to.fill(99, at) };
+  first.put(["ann", session], undefined);
+  first.commit();
+  await first.close();
+  const file = openFile(folder);
+  expect(() => file.purgeExpired(10, 1e12)).toThrow(UnknownFormatError);
+  expect(() => file.commit()).toThrow(UnknownFormatError);
+  expect(() => file.get("ann")).toThrow(UnknownFormatError);
+  expect(() => file.drop(partitionOf("ann"), 10)).toThrow(UnknownFormatError);
+  expect(file.stats.entries).toBe(1);
+});
+
+describe.skipIf(process.getuid?.() !== 0).each([
+  { isOnDisk: false, sizes: [1_000] },
+  { isOnDisk: true, sizes: [12_000] },
+  { isOnDisk: false, sizes: [300, 3_000, 12_000, 400_000] },
+  { isOnDisk: true, sizes: [300, 3_000, 12_000, 400_000] },
+])("a full file with values of $sizes bytes, on a disk: $isOnDisk", ({ isOnDisk, sizes }) => {
+  function fullFile() {
+    const file = openFile(smallVolume(8), { isOnDisk });
+    const random = new SeededRandom(1);
+    file.maxValueBytes = Math.max(...sizes);
+    const all: string[] = [];
+    while (file.growthBytes > 0) {
+      const key = `key ${all.length}`;
+      const value = Buffer.alloc(sizes[all.push(key) % sizes.length] ?? 0);
+      file.put([key, { ...session, tags: [String(1e7 + all.length)], value }], undefined);
+      file.commit();
+    }
+    const burst = (change: (before: SessionRecord) => SessionRecord): void => {
+      const order = new Map(all.map((key) => [key, random.next()]));
+      for (const key of all.toSorted((a, b) => (order.get(a) ?? 0) - (order.get(b) ?? 0))) {
+        const before = file.get(key) ?? expect.unreachable();
+        file.put([key, change(before)], before);
+      }
+      file.commit();
+    };
+    return { file, all, burst };
+  }
+
+  test("takes bursts of touches and updates of all records, and of deletions that free it", () => {
+    const { file, burst } = fullFile();
+    for (let round = 1; round <= 5; round += 1) {
+      burst((it) => ({ ...it, expiresAtMs: it.expiresAtMs + 1 }));
+      burst((it) => ({ ...it, value: Buffer.alloc(it.value?.length ?? 0, round) }));
+    }
+    burst(({ tags }) => ({ ...session, formerTags: tags }));
+    file.purgeExpired(0, 0);
+    expect(file.stats.capacity).toBeGreaterThan(1.5 * file.stats.entries);
+    expect(file.growthBytes).toBe(Infinity);
+  });
+
+  test("frees the values of expired sessions, and retains their tombstones", () => {
+    const { file, all } = fullFile();
+    file.purgeExpired(all.length, session.expiresAtMs + 11_000);
+    expect(file.growthBytes).toBe(Infinity);
+    expect(file.stats.entries).toBe(all.length);
+  });
+});
+
+test.skipIf(process.getuid?.() !== 0)(
+  "the writes that three primaries may have in flight fit into a file, however full it is",
+  () => {
+    const file = openFile(smallVolume(8));
+    const record = { ...session, value: Buffer.alloc(12_000) };
+    file.maxValueBytes = record.value.length;
+    for (let count = 0; file.growthBytes === Infinity; count += 1) {
+      const length = 3 * file.maxWritesInFlight;
+      const inFlight = Array.from({ length }, (_, at) => [`new ${at}`, record] as const);
+      expect(file.hasSpaceFor(inFlight)).toBe(true);
+      file.put([`key ${count}`, record], undefined);
+      file.commit();
+    }
+  },
+);

@@ -120,6 +120,29 @@ describe("a tier whose pods share their sessions", () => {
     });
   });
 
+  const statusWith = (isReady: boolean, report: object) => {
+    const stored = { entries: 1, capacity: 10, syncedEpoch: 1 };
+    const reliefPods = [
+      { pod: "r-0", isReady, stored: { ...stored, ...report } },
+      ...["r-1", "r-2"].map((pod) => ({ pod, isReady: true, stored })),
+    ];
+    const pods = [reporting("a", table)];
+    const observed = { pods, contract: undefined, leaderSinceMs: startMs, reconcilePaused: false };
+    return reconcileTier(storedTier(), { ...observed, reliefPods }, nowMs).status;
+  };
+
+  test("is Degraded with WritesLost while a relief pod reports a loss", () => {
+    expect(verdicts(statusWith(true, { hasLostWrites: true }))).toMatchObject({
+      Ready: "True/Serving",
+      Degraded: "True/WritesLost",
+    });
+  });
+
+  test("says why a relief pod refuses its store", () => {
+    const { conditions } = statusWith(false, { unknownFormat: "it has the format 9" });
+    expect(conditions.find(({ type }) => type === "Degraded")?.message).toContain("format 9");
+  });
+
   test("is not full just because one relief pod reports that it is", () => {
     const reliefPods = [10, 1, 1].map((entries, at) => {
       return { pod: `r-${at}`, isReady: true, stored: { entries, capacity: 10, syncedEpoch: 1 } };

@@ -28,6 +28,12 @@ test("the acceptor's saved promises survive a restart, and a damaged file is ref
   expect(() => readAcceptorFile(file)).toThrow(file);
 });
 
+test("the file of a later release is refused, without the advice to delete it", () => {
+  const file = join(temporaryFolder(), "logins.json");
+  writeFileSync(file, JSON.stringify({ format: 2, isVoter: true }));
+  expect(() => readAcceptorFile(file)).toThrow(/format 2.*Nothing was deleted/);
+});
+
 test("an invalid epoch is refused", () => {
   const decode = (it: RingEpoch) => {
     const acceptor = acceptorMessageOf({ epoch: it, isVoter: true });

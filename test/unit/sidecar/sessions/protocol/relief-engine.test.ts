@@ -9,7 +9,13 @@ const epoch = { number: 1, members: ["a", "b", "c"].map((nodeId) => ({ nodeId })
 test("a pod that has been replaced sends nothing in its member's name, also after a restart", () => {
   const disk = new Disk(new MemoryStore(() => undefined));
   const viewWith = (generation: number) => ({ epoch, generations: new Map([["a", generation]]) });
-  disk.save({ generation: 5, view: viewWith(5), inSync: [0], acceptedPod: "a.1" });
+  disk.save({
+    generation: 5,
+    view: viewWith(5),
+    inSync: [0],
+    mayLackWrites: false,
+    acceptedPod: "a.1",
+  });
   const identity = { self: "a", pod: "a.1", newGeneration: 100, epoch };
   const stores = { store: disk.records, terms: disk, state: disk };
   const lifetime = { ttlMs: 1_000, maxAgeMs: 1_000 };
@@ -34,7 +40,7 @@ const joining = { number: 4, members: epoch.members, next: leaving.members };
 function restart(self: string, saved: Epoch, configured: Epoch, generationOfA: number) {
   const disk = new Disk(new MemoryStore(() => undefined));
   const view = { epoch: saved, generations: new Map([["a", generationOfA]]) };
-  disk.save({ generation: 5, view, inSync: [0], acceptedPod: self });
+  disk.save({ generation: 5, view, inSync: [0], mayLackWrites: false, acceptedPod: self });
   const identity = { self, pod: self, newGeneration: 100, epoch: configured };
   const stores = { store: disk.records, terms: disk, state: disk };
   const lifetime = { ttlMs: 1_000, maxAgeMs: 1_000 };

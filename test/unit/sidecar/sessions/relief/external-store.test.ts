@@ -91,3 +91,9 @@ test("without a clock of the store, one wrong clock does not decide expiries", a
   expect(times).toHaveLength(12);
   expect(Math.max(...times)).toBeLessThan(120_000);
 });
+
+test("a record of an unknown layout fails its calls, and is reported", async () => {
+  const rig = await start(() => new MapStore().open({ load: async () => Buffer.alloc(80, 77) }));
+  expect(await rig.write("web-0", "ann", "a")).toBe("SESSIONS_AWAY");
+  expect(rig.reasonsOf("relief-0")).toEqual([expect.stringContaining("format 77")]);
+});

@@ -15,7 +15,15 @@ function joining(number: number) {
   antiEntropy.review(0);
   const respond = ({ to, call }: AntiEntropyRequest, inSync: boolean, nowMs: number): void => {
     const view = { epoch: membership.epoch, generations: new Map([[to, 1]]) };
-    const answered = { type: "copied", call, entries: [], terms: new Map(), view, inSync } as const;
+    const answered = {
+      type: "copied",
+      call,
+      entries: [],
+      terms: new Map(),
+      mayLackWrites: false,
+      view,
+      inSync,
+    } as const;
     antiEntropy.copied(to, answered, nowMs);
   };
   /** Everybody who is asked gives all that it has. */
@@ -63,7 +71,13 @@ test.each([
 test("a source that is slow to return a page is throttled longer before the next", () => {
   const restAfter = (tookMs: number): number => {
     const { membership, antiEntropy } = joining(2);
-    const page = { entries: [], terms: new Map(), view: membership.fullView(), inSync: true };
+    const page = {
+      entries: [],
+      terms: new Map(),
+      mayLackWrites: false,
+      view: membership.fullView(),
+      inSync: true,
+    };
     for (const { to, call } of antiEntropy.advance(0)) {
       antiEntropy.copied(to, { ...page, type: "copied", call, next: { partition: 9 } }, tookMs);
     }

@@ -143,7 +143,14 @@ test("an owner that takes over partitions neither compares nor fetches those it 
   for (const effect of owner.advance(0)) {
     if (effect.type !== "request") continue;
     const { call } = effect.request;
-    const response = { type: "copied", call, view, entries: [], terms: new Map() } as const;
+    const response = {
+      type: "copied",
+      call,
+      view,
+      entries: [],
+      terms: new Map(),
+      mayLackWrites: false,
+    } as const;
     owner.handle({ type: "response", from: effect.to, response: { ...response, inSync: true } }, 0);
   }
   listed.length = 0;
@@ -189,7 +196,14 @@ test("a late anti-entropy page adds no records to partitions that others now own
   const epoch: Epoch = { number: 2, members: members(9) };
   const owner = ownerOf("relief-0", epoch, store);
   const entries = [...fullStore(300).records];
-  const page = { call: 1, entries, terms: new Map(), inSync: true, view: owner.view };
+  const page = {
+    call: 1,
+    entries,
+    terms: new Map(),
+    inSync: true,
+    mayLackWrites: false,
+    view: owner.view,
+  };
   owner.handle({ type: "response", from: "relief-1", response: { type: "copied", ...page } }, 0);
   expect(records.size).toBeGreaterThan(50);
   expect(records.size).toBeLessThan(150);
@@ -197,7 +211,7 @@ test("a late anti-entropy page adds no records to partitions that others now own
 
 test("an owner that restarts with an older configuration stays in the epoch that it had", () => {
   const view = { epoch: { number: 3, members: members(4) }, generations: new Map() };
-  const saved = { generation: 1, view, inSync: [], acceptedPod: undefined };
+  const saved = { generation: 1, view, inSync: [], acceptedPod: undefined, mayLackWrites: false };
   const owner = ownerOf("relief-0", { number: 1, members: members(3) }, fullStore(0).store, saved);
   expect(owner.epoch).toEqual(view.epoch);
 });

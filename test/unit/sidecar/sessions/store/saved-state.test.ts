@@ -6,21 +6,27 @@ import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 const epoch = { number: 7, members: [{ nodeId: "a", zone: "north" }] };
 const view = { epoch, generations: new Map([["a", 2 ** 51]]) };
-const state: OwnerState = { generation: 2 ** 51, view, inSync: [0, 1_023], acceptedPod: "a.1" };
+const state: OwnerState = {
+  generation: 2 ** 51,
+  view,
+  inSync: [0, 1_023],
+  acceptedPod: "a.1",
+  mayLackWrites: false,
+};
 const version = { low: 1, high: 1 };
 const record = { firstVersion: version, version, expiresAtMs: 1, hardExpiresAtMs: 1 };
 
 /** A file with a record and a state, and a function that opens it again. */
 function savedFile() {
   const path = join(temporaryFolder(), "x.mdb");
-  let file = new RecordFile<OwnerState>(path, "first boot");
+  let file = new RecordFile<OwnerState>(path, { boot: "first boot" });
   onTestFinished(() => file.close());
   file.put(["key", record], undefined);
   file.state.save(state);
   file.commit();
   const reopen = async (boot = "first boot"): Promise<RecordFile<OwnerState>> => {
     await file.close();
-    return (file = new RecordFile<OwnerState>(path, boot));
+    return (file = new RecordFile<OwnerState>(path, { boot }));
   };
   return { file, reopen };
 }
@@ -34,6 +40,7 @@ test("the last committed state survives a process restart without a reboot", asy
 test("after a reboot the records are retained, but the state is not trusted", async () => {
   const file = await savedFile().reopen("second boot");
   expect(file.state.saved).toBeUndefined();
+  expect(file.state.last).toEqual(state);
   expect(file.get("key")).toBeDefined();
 });
 

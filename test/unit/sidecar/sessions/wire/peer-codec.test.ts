@@ -74,7 +74,16 @@ const message = fc.oneof(
     record({ type: is("written"), call, inSync }),
     record({ type: is("found"), call, inSync, record: optional(session) }),
     record({ type: is("searched"), call, inSync, entries, isComplete: flag }),
-    record({ type: is("copied"), call, inSync, entries, view, terms, next: optional(cursor) }),
+    record({
+      type: is("copied"),
+      call,
+      inSync,
+      mayLackWrites: inSync,
+      entries,
+      view,
+      terms,
+      next: optional(cursor),
+    }),
     record({ type: is("outdated"), call, view }),
   ].map((response) => record<unknown>({ type: is("response"), by, response })),
 ) as fc.Arbitrary<WireMessage>;

@@ -1,0 +1,172 @@
+/**
+ * Commits changes to an LMDB file so that no burst of them fills its volume.
+ *
+ * LMDB copies each page that it changes. The former page counts as free, but is *held* until one
+ * more transaction has committed, and on a disk until the next checkpoint (flushed-file.ts). So
+ * each change has a *cost*, an upper estimate of the pages that it copies, and a transaction takes
+ * only the changes whose cost fits into the free space that is not held. If none fits, the held
+ * pages are reclaimed at once, which on a disk waits for a flush.
+ */
+import { rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { type Database, open, type RootDatabase } from "lmdb";
+import { Checkpoints, markClosed, pageBytes } from "./flushed-file.ts";
+
+const binary = { encoding: "binary", keyEncoding: "binary" } as const;
+/** The cost of a transaction without its changes: the roots, and the list of free pages. */
+const transactionBytes = 8 * pageBytes;
+/**
+ * With `flushBytes` held, a checkpoint begins early. At `maxBytes` commits wait for the disk, which
+ * is backpressure for one that cannot keep up.
+ */
+const held = { flushBytes: 32 * 1_048_576, maxBytes: 256 * 1_048_576 } as const;
+const tmpfsType = 0x0102_1994;
+
+/** A database of the file. */
+export type Table = Database<Buffer, Buffer>;
+
+/** The size of the file plus the free space of its volume, and how much of that is unused. */
+export interface Space {
+  readonly bytes: number;
+  readonly freeBytes: number;
+}
+
+/** An open LMDB file. */
+export class Transactions {
+  readonly #file: string;
+  readonly #root: RootDatabase<Buffer, Buffer>;
+  readonly #checkpoints: Checkpoints | undefined;
+  readonly #tables: Table[] = [];
+  /** It is written only to commit a transaction that has no other change. */
+  readonly #scratch: Table;
+  /** The cost of all transactions before the last one. It is the position of a checkpoint. */
+  #earlierBytes = 0;
+  #lastBytes = 0;
+  /** The cost that may be spent before the space is measured again. */
+  #budgetBytes = 0;
+
+  /** @param isOnDisk Whether to take checkpoints. @throws LMDB's and the file system's errors. */
+  constructor(file: string, isOnDisk = statfsSync(dirname(file)).type !== tmpfsType) {
+    this.#file = file;
+    if (!isOnDisk) rmSync(`${file}.checkpoint`, { force: true });
+    const unsynced = { overlappingSync: false, noSync: true, pageSize: pageBytes };
+    this.#root = open({ path: file, noSubdir: true, maxDbs: 8, ...unsynced, ...binary });
+    try {
+      this.#checkpoints = isOnDisk ? new Checkpoints(file, this.#root) : undefined;
+    } catch (error) {
+      void this.#root.close();
+      throw error;
+    }
+    this.#scratch = this.openTable("scratch");
+    try {
+      writeFileSync(`${file}.ballast`, Buffer.alloc(4 * transactionBytes));
+    } catch {
+      // The volume is full already, and only an open file can be emptied.
+    }
+  }
+
+  /** Frees a few pages of a volume that other files have filled, because deletions need some. */
+  dropBallast(): void {
+    rmSync(`${this.#file}.ballast`, { force: true });
+  }
+
+  openTable(name: string): Table {
+    const table: Table = this.#root.openDB({ name, ...binary });
+    this.#tables.push(table);
+    return table;
+  }
+
+  /** The error of a checkpoint that failed. */
+  get failure(): { readonly error: unknown } | undefined {
+    return this.#checkpoints?.failure;
+  }
+
+  /**
+   * Applies changes in order, in as few transactions as fit. Each change is atomic.
+   * @throws LMDB's errors. Only some of the changes may have been committed then.
+   */
+  commit<Change>(
+    changes: readonly Change[],
+    costOf: (change: Change) => number,
+    apply: (change: Change) => void,
+  ): void {
+    let batch: Change[] = [];
+    let costBytes = transactionBytes;
+    for (const change of changes) {
+      const moreBytes = costOf(change);
+      if (costBytes + moreBytes > this.#budgetBytes) {
+        if (batch.length > 0) this.#run(costBytes, () => batch.forEach(apply));
+        [batch, costBytes] = [[], transactionBytes];
+        this.measure();
+        if (costBytes + moreBytes > this.#budgetBytes) this.#reclaim();
+      }
+      batch.push(change);
+      costBytes += moreBytes;
+    }
+    if (batch.length > 0) this.#run(costBytes, () => batch.forEach(apply));
+    if (this.#heldBytes - this.#lastBytes > held.flushBytes) this.checkpoint();
+  }
+
+  measure(): Space {
+    const { bavail, bsize } = statfsSync(dirname(this.#file));
+    const bytes = statSync(this.#file).size + bavail * bsize;
+    const freeBytes = this.#tables.reduce((left, it) => left - usedBytesOf(it), bytes);
+    // What is left over is for LMDB's own pages, and for the transaction of `#reclaim`.
+    this.#budgetBytes = Math.min(freeBytes - 4 * transactionBytes, held.maxBytes) - this.#heldBytes;
+    return { bytes, freeBytes };
+  }
+
+  /** Begins a checkpoint, if anything was committed since the last one. */
+  checkpoint(): void {
+    if (this.#heldBytes > this.#lastBytes) this.#checkpoints?.begin(this.#earlierBytes);
+  }
+
+  /** Flushes and closes the file. @throws if it cannot be flushed. */
+  async close(): Promise<void> {
+    try {
+      this.#checkpoints?.take(this.#earlierBytes);
+    } finally {
+      const closing = [this.#checkpoints?.close(), this.#root.close()];
+      markClosed(this.#file, this.failure === undefined);
+      await Promise.all(closing);
+    }
+  }
+
+  get #heldBytes(): number {
+    const { position = this.#earlierBytes } = this.#checkpoints ?? {};
+    return this.#earlierBytes - position + this.#lastBytes;
+  }
+
+  #run(costBytes: number, change: () => void): void {
+    this.#root.transactionSync(change);
+    // The first transaction must move the position too.
+    this.#earlierBytes += this.#lastBytes || 1;
+    this.#lastBytes = costBytes;
+    this.#budgetBytes -= costBytes;
+  }
+
+  #reclaim(): void {
+    if (this.#heldBytes <= transactionBytes) return;
+    const key = Buffer.of(0);
+    try {
+      this.#run(transactionBytes, () => void this.#scratch.putSync(key, key));
+    } catch {
+      // Other files have filled the volume. The next change may still fit.
+    }
+    this.#checkpoints?.take(this.#earlierBytes);
+    this.measure();
+  }
+}
+
+/** The size of a database's pages. */
+function usedBytesOf(table: Table): number {
+  const stats = statsOf(table);
+  const names = ["treeBranchPageCount", "treeLeafPageCount", "overflowPages"];
+  return pageBytes * names.reduce((sum, name) => sum + (stats.get(name) ?? 0), 0);
+}
+
+/** The numeric statistics of a database, under LMDB's names. */
+export function statsOf(table: Table): ReadonlyMap<string, number> {
+  const all = Object.entries<unknown>(table.getStats());
+  return new Map(all.flatMap(([name, it]) => (typeof it === "number" ? [[name, it]] : [])));
+}
