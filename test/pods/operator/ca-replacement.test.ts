@@ -91,7 +91,8 @@ beforeAll(async () => {
     const storage = namespace === onDisks ? "256Mi" : undefined;
     optedInNamespace(namespace);
     applyPrograms(namespace);
-    applyRoute(namespace, { queue: { dedicated: { storage, pods } }, desiredProviders: 1 });
+    const demand = { queue: { dedicated: { storage, pods } }, desiredProviders: 1 };
+    applyRoute(namespace, demand, { concurrency: 16 });
     const tier = tierIn(namespace);
     if (namespace === inMemory) tier.relay = { replicas: 1 };
     tier.apply({ pods, ...(storage && { aging: { storage } }) });
@@ -158,7 +159,8 @@ test("the page's commands end with everything working", { timeout: 600_000 }, as
     const found = await tier.statuses(web, { verb: "read", ...sessions });
     expect(found).toEqual(namespace === onDisks ? { 200: 50 } : { 404: 50 });
     const finish = `kubectl exec -n ${namespace} ${web} -c app-0 -- node /programs/items.ts finish 3`;
-    expect(JSON.parse(await shell(finish))).toEqual({ done: 3 });
+    const isDone = async () => JSON.parse(await shell(finish)).done === 3;
+    await eventually(isDone, { ...waiting, what: `new items in ${namespace}` });
     const strategies = "jsonpath={.items[*].spec.updateStrategy.type}";
     expect(kubectl(["get", "sts", "-n", namespace, "-o", strategies])).not.toContain("OnDelete");
   }
