@@ -55,7 +55,7 @@ export const podDeletionCost = "controller.kubernetes.io/pod-deletion-cost";
 
 /**
  * A Kubernetes label of nodes. Since 1.35 the API server copies it to a pod when the pod is
- * scheduled, so the operator needs no right to read nodes. Source: Kubernetes, KEP-4742.
+ * scheduled, so the operator need not watch nodes for it. Source: Kubernetes, KEP-4742.
  */
 export const zoneLabel = "topology.kubernetes.io/zone";
 

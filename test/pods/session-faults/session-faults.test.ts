@@ -57,8 +57,10 @@ describe.concurrent("session faults (concurrent tests)", () => {
     const unreachable = { key: "node.kubernetes.io/unreachable", operator: "Exists" };
     const tolerations = [{ ...unreachable, effect: "NoExecute", tolerationSeconds: 0 }];
     surviving.apply({ pods: { tolerations } });
-    isolated.apply({});
-    revoked.apply({});
+    // The operator must not move these to the doomed node while that is uncordoned.
+    const pods = { nodeSelector: { "kubernetes.io/hostname": openedRig().controlNode } };
+    isolated.apply({ pods });
+    revoked.apply({ pods });
     apply(namespace, [
       ...webs.map((it) => frontPod(it)),
       ...absents.map((it) => frontPod(it, { onlyOf: revoked.name, hasWeb: true })),
