@@ -44,7 +44,6 @@ export {
   lossShownMs,
   maxLosses,
   formatSessionLoss,
-  formatWriteLoss,
 } from "./losses.ts";
 export type { ItemLoss, SessionLoss } from "./losses.ts";
 export { nearestName } from "./schema/nearest-name.ts";
@@ -52,7 +51,7 @@ export type { NodeFile } from "./node-file.ts";
 export { selects } from "./schema/selector.ts";
 export type { Selector } from "./schema/selector.ts";
 export type { SessionTier } from "./tier/session-tier.ts";
-export type { SessionTierStatus } from "./tier/session-tier-status.ts";
+export { formatWriteLoss, type SessionTierStatus } from "./tier/session-tier-status.ts";
 export { matchesExpression } from "./schema/string-format.ts";
 export { maxSum } from "./status.ts";
 export type { Condition } from "./status.ts";

@@ -112,11 +112,3 @@ export function formatSessionLoss(tier: string, { sessions, time }: SessionLoss)
     "users must sign in again. Spread the pods over three nodes, or give them disks."
   );
 }
-
-/** The message about writes that may be lost. @param tier A noun phrase. */
-export function formatWriteLoss(tier: string): string {
-  return (
-    `Replicas of ${tier} lost power or their stores together in the last hour. Recent writes and ` +
-    "sign-outs may be lost: with disks, those of the last 5 s. Revoke again the sessions that matter."
-  );
-}

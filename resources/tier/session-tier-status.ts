@@ -38,3 +38,11 @@ export const sessionTierStatus = z
   .meta({ description: "The state of the resource. Only the operator writes it." });
 
 export type SessionTierStatus = WithConditions<z.output<typeof sessionTierStatus>>;
+
+/** The message about writes that may be lost. @param tier A noun phrase. */
+export function formatWriteLoss(tier: string): string {
+  return (
+    `Replicas of ${tier} lost power or their stores together in the last hour. Recent writes and ` +
+    "sign-outs may be lost: with disks, those of the last 5 s. Revoke again the sessions that matter."
+  );
+}

@@ -45,9 +45,11 @@ test("the operations of the Redis listener are linearizable", () => {
 });
 
 test("a power cut loses only the last writes, only with two owners, and is reported then", () => {
-  const runs = [16, 36, 76, 96, 116, 136, 31, 51].map(runSessionsSimulation);
+  const runs = [11, 16, 36, 116, 2_236].map(runSessionsSimulation);
   expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
-  expect(runs.flatMap(({ facts }) => facts.powerCuts)).toEqual(expect.arrayContaining([1, 2, 3]));
+  expect(runs.flatMap(({ facts }) => facts.powerCuts)).toEqual(
+    expect.arrayContaining([1, 2, 3, 5]),
+  );
 });
 
 test("the same seed gives the same run", () => {

@@ -21,6 +21,8 @@ const harmless: ReadonlySet<ConditionReason> = new Set([
   ] as const),
   // Fronts use the other relays, or connect to the relief pods.
   "RelaysMissing",
+  // It reports what has happened, and sessions work. docs/backup.md says what to do.
+  "WritesLost",
   // The primary replaces such a backup, or goes on alone.
   ...(["BackupNotConfirming", "BackupOnSameNode"] as const),
   // Where multicast is not heard, peers come from the operator.

@@ -10,7 +10,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname } from "node:path";
-import { create, fromJson, toJson } from "@bufbuild/protobuf";
+import { create, fromJson, fromJsonString, toJson } from "@bufbuild/protobuf";
+import { StructSchema } from "@bufbuild/protobuf/wkt";
 import {
   type Acceptor,
   AcceptorSchema,
@@ -87,9 +88,12 @@ function isValidEpoch({ number, members, next }: Epoch): boolean {
 export function readAcceptorFile(file: string): AcceptorState | undefined {
   if (!existsSync(file)) return undefined;
   try {
-    const { format = formatVersion, ...json } = JSON.parse(readFileSync(file, "utf8"));
-    if (format !== formatVersion) throw new UnknownFormatError(file, format, [formatVersion]);
-    return acceptorStateOf(fromJson(AcceptorSchema, json));
+    const { format = formatVersion, ...json } = toJson(
+      StructSchema,
+      fromJsonString(StructSchema, readFileSync(file, "utf8")),
+    );
+    if (format === formatVersion) return acceptorStateOf(fromJson(AcceptorSchema, json));
+    throw new UnknownFormatError(file, JSON.stringify(format), [formatVersion]);
   } catch (cause) {
     if (cause instanceof UnknownFormatError) throw new NodeError("START_FAILED", cause.message);
     const message =

@@ -34,7 +34,8 @@ export class SavedState<State> implements StateStore<State> {
     this.#file = file;
     this.#boot = boot;
     const bytes = existsSync(markerOf(file)) ? undefined : this.#table.getBinary(this.#key);
-    const stored: Stored<State> | undefined = bytes && deserialize(bytes);
+    const found: unknown = bytes && deserialize(bytes);
+    const stored = isStored<State>(found) ? found : undefined;
     this.last = stored?.state;
     this.saved = stored?.boot === boot ? stored.state : undefined;
   }
@@ -70,4 +71,8 @@ export function distrustState(file: string): void {
 /** The path of an empty file, which needs no space on a full volume. */
 function markerOf(file: string): string {
   return `${file}.failed`;
+}
+
+function isStored<State>(found: unknown): found is Stored<State> {
+  return typeof found === "object" && found !== null && "boot" in found;
 }

@@ -126,7 +126,7 @@ export class Transactions {
     try {
       this.#checkpoints?.take(this.#earlierBytes);
     } finally {
-      const closing = [this.#checkpoints?.close(), this.#root.close()];
+      const closing = [this.#checkpoints?.close() ?? Promise.resolve(), this.#root.close()];
       markClosed(this.#file, this.failure === undefined);
       await Promise.all(closing);
     }

@@ -127,16 +127,6 @@ export const sessionSituations: readonly Situation[] = [
     reproducedBy: "pods",
   },
   {
-    name: "writes-lost",
-    what: "Two relief pods lost power or their stores together. Recent writes and sign-outs may be lost.",
-    says: { condition: "Degraded=True WritesLost" },
-    next: "Revoke again the sessions that matter. With disks, only the last 5 s are affected. The condition ends after an hour.",
-    reproducedBy: {
-      file: "test/unit/operator/reconcile/tier/session-tier.test.ts",
-      test: "is Degraded with WritesLost while a relief pod reports a loss",
-    },
-  },
-  {
     name: "signed-out",
     what: "All pods that keep the shared sessions were lost together, so everybody is signed out.",
     says: { status: ["SESSIONS_LOST", "lost its sessions"], alert: "SpillwaySessionsLost" },
