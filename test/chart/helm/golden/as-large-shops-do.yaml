@@ -168,8 +168,15 @@ rules:
       - ""
     resources:
       - namespaces
+      - nodes
     verbs:
       - list
+  - apiGroups:
+      - ""
+    resources:
+      - pods/eviction
+    verbs:
+      - create
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -116,8 +116,15 @@ rules:
       - ""
     resources:
       - namespaces
+      - nodes
     verbs:
       - list
+  - apiGroups:
+      - ""
+    resources:
+      - pods/eviction
+    verbs:
+      - create
 ---
 apiVersion: v1
 kind: ConfigMap
