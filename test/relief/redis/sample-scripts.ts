@@ -5,6 +5,7 @@ return {1, 2.9, -2.9, true, false, "a", {{}}, nil, 5}
 return {2^53, 2^63, 0/0, 1/0}
 return {tostring(10 / 2), 2^53 .. "", 1e15 .. "", 0.1 + 0.2 .. "", ARGV[2] + 1 .. "", 7 % -3}
 return {string.format("%d %5.2f %q", 3.7, 1 / 3, "a"), tonumber("0x10"), table.getn(ARGV), _VERSION}
+return {("%d%% %s %+16i|%-5d|%x"):format(1.7e12, "a", -2^53 / 7e3, -3, 255), tonumber("ff", 16)}
 return {ARGV[1], #ARGV[1], ARGV[1]:byte(2), KEYS[1], unpack(ARGV)}
 return {redis.status_reply("FINE"), redis.error_reply("MY error"), redis.error_reply("-one")}
 return {err = "OWN line\r\n+OK"}

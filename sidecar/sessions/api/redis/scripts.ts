@@ -76,6 +76,26 @@ cjson = {
   encode = function(value) return orRaise(host("encode", value)) end,
   decode = function(text) return orRaise(host("decode", text .. ""))[1] end,
 }
+-- The C library of WebAssembly converts integers with 32 bits, and that of Redis with 64.
+local format, parse = string.format, tonumber
+function string.format(pattern, ...)
+  local args, at = { ... }, 0
+  pattern = (pattern .. ""):gsub("%%([-+ #%d]*)(%.?%d*)(.)", function(width, precision, kind)
+    if kind == "%" then return end
+    at = at + 1
+    local value, isSigned = kind:find("[diouxX]") and parse(args[at] or ""), kind:find("[di]")
+    if not value or math.abs(value) < 2^31 and (isSigned or value >= 0) then return end
+    if precision ~= "" or not isSigned then host("wide") end
+    args[at] = math.modf(value)
+    return "%" .. width .. ".0f"
+  end)
+  return format(pattern, unpack(args, 1, select("#", ...)))
+end
+function tonumber(...)
+  local value, base = parse(...), select(2, ...)
+  if base and base ~= 10 and value and value >= 2^32 - 1 then host("wide") end
+  return value
+end
 for name in ([[coroutine debug dofile io load loadfile loadstring module newproxy os package print
   require]]):gmatch("%w+") do _G[name] = nil end
 string.dump = nil
@@ -207,6 +227,7 @@ function refuse(reason: string): never {
 /** The functions of the prelude that need no key. */
 function help(name: LuaValue, value: LuaValue): LuaValue {
   const text = typeof value === "string" ? value : "";
+  if (name === "wide") refuse("converts an integer of more than 31 bits. Use %d and base 10");
   if (name === "sha1") return hash("sha1", fromLatin1(text));
   try {
     return name === "encode" ? encodeJson(value) : tableOf([decodeJson(text)]);

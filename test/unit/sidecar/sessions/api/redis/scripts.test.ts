@@ -91,6 +91,8 @@ test.for([
   ["an exponential reply", "local t = {} for i = 1, 60 do t = {t, t} end return t", "exceeded"],
   ["deep JSON", "pcall(cjson.decode, ('['):rep(9e4) .. (']'):rep(9e4))", "stack"],
   ["wide JSON", "pcall(cjson.decode, '[' .. ('[],'):rep(1e5) .. '0]')", "values"],
+  ["a wide hex number", "pcall(string.format, '%x', 2^40)", "bits"],
+  ["a wide hex text", "pcall(tonumber, 'ffffffffff', 16)", "bits"],
   ["a repeated key", "redis.call('MGET', ('k'):rep(17):match(('(k)'):rep(17)))", "times"],
 ] as const)("a script with %s is refused, and changes nothing", async ([, source, reason]) => {
   const { one } = await startRedisFronts();
