@@ -110,7 +110,7 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
     formerExpiryMs: found && latestExpiryMs(found),
     ownTtlMs,
     tags,
-    retainedTags: context.redis && retainedTagsAfter(found, tags, nowMs),
+    retainedTags: retainedTagsAfter(found, tags, nowMs),
     value,
     isHash: write.isHash,
     prefixes: write.prefixes,
@@ -199,7 +199,7 @@ export function tombstoneOf(revokes: boolean, context: RecordContext): SessionRe
   const expiresAtMs = Math.max(untilMs, existed ? 0 : (found?.expiresAtMs ?? 0));
   const isStillRevoked = revokes || isRevoked(found, nowMs);
   const barEndMs = found?.barredUntilMs === undefined ? undefined : barEndOf(context);
-  const retainedTags = context.redis && retainedTagsAfter(found, undefined, nowMs);
+  const retainedTags = retainedTagsAfter(found, undefined, nowMs);
   return {
     firstVersion: version,
     version,

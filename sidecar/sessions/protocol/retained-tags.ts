@@ -1,6 +1,5 @@
 /**
- * Lets a revocation reach the keys that have lost its tag. It applies to tiers with `redis`, whose
- * clients save without a condition.
+ * Lets a revocation reach the keys that have lost its tag.
  *
  * **The problem.** A thief keeps a slow request running, and signs out with another. The key is
  * then deleted, or names nobody, or names the thief's own account. The victim revokes her tag, and

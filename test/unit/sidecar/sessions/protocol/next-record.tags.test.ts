@@ -26,6 +26,7 @@ const json = (session: object) => Buffer.from(JSON.stringify(session));
 class Key {
   nowMs = 1;
   term = 1;
+  hasRedis = true;
   #record: SessionRecord | undefined;
 
   get tags(): string[] {
@@ -47,7 +48,7 @@ class Key {
       found: this.#record,
       nowMs,
       lifetime,
-      redis,
+      redis: this.hasRedis ? redis : undefined,
     });
     if (record !== undefined) this.#record = decodeRecord(encodeRecord(record));
     return result.type === "moved" ? this.call(call) : result;
@@ -177,6 +178,18 @@ test.for([{}, { user: "bea" }])(
     expect(it.set({ user: "ann" })).toBe(true);
   },
 );
+
+test.for<[string, (it: Key) => unknown]>([
+  ["deleted", (it) => it.call({ type: "end", key, revokes: false })],
+  ["saved for another user", (it) => it.write({}, ["eve"])],
+])("in a tier without `redis`, a revocation bars its tag at a session that was %s", ([, act]) => {
+  const it = new Key();
+  it.hasRedis = false;
+  it.write({}, ["ann"]);
+  act(it);
+  it.revoke("ann");
+  expect(it.write({}, ["ann"])).toEqual({ type: "refused", reason: "revoked" });
+});
 
 test("a tag that was lost, and not revoked since, may come back", () => {
   const it = new Key();

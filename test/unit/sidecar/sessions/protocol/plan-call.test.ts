@@ -19,6 +19,13 @@ function write(options: { readonly tags?: string[]; readonly ttlMs?: number } = 
 }
 
 const session = plan(write({ tags: ["ann"] })).record;
+/** It can retain no further tag, so one that it loses becomes a former tag. */
+const crowded = session && {
+  ...session,
+  retainedTags: Array.from({ length: maxFormerTags }, (_, index) => {
+    return { tag: `earlier ${index}`, untilMs: 100_000, isBarred: false };
+  }),
+};
 
 test("a touch that extends the TTL keeps the version, and a small extension stores nothing", () => {
   const late = plan({ type: "touch", key }, session, { nowMs: 20_000 });
@@ -49,8 +56,8 @@ test("a record is retained as long as any record that it replaced", () => {
 });
 
 test("a tag that a write removes is listed until a later write shows that it was committed", () => {
-  expect(plan({ type: "end", key, revokes: false }, session).record?.formerTags).toEqual(["ann"]);
-  const untagged = plan(write({ tags: [] }), session).record;
+  expect(plan({ type: "end", key, revokes: false }, crowded).record?.formerTags).toEqual(["ann"]);
+  const untagged = plan(write({ tags: [] }), crowded).record;
   expect(untagged?.formerTags).toEqual(["ann"]);
   expect(plan(write(), untagged, { term: 2 }).record?.formerTags).toEqual(["ann"]);
   expect(plan(write(), untagged).record?.formerTags).toEqual([]);
@@ -58,13 +65,13 @@ test("a tag that a write removes is listed until a later write shows that it was
 
 test("revoking a tag spares a session that no longer has it", () => {
   const revoke = { type: "end", key, revokes: true, ifTagged: "ann" } as const;
-  expect(plan(revoke, plan(write({ tags: [] }), session).record).record).toBeUndefined();
+  expect(plan(revoke, plan(write({ tags: [] }), session).record).record?.value).toBeDefined();
   const tombstone = plan(revoke, session).record;
   expect(plan(write(), tombstone).result).toEqual({ type: "refused", reason: "revoked" });
 });
 
 test("former tags stay within their limit, and none is dropped before a record is committed", () => {
-  let found = session;
+  let found: SessionRecord | undefined = crowded;
   const unconfirmed = ["ann"];
   for (let term = 2; term < 3 * maxFormerTags; term += 1) {
     const call = write({ tags: [`tag ${term}`] });
