@@ -131,12 +131,13 @@ describe("without a token", () => {
     expect(await liftHolds([trusted], { demand: "echo" })).toEqual({ lifted: 1, problems: [] });
   });
 
-  test("explain does not show the causes of an error, which the item's details have", async () => {
+  test("explain does not show the text of an error, which the item's details have", async () => {
     const { cluster, web, settle, ready, ops } = await rig();
     await settle({ kind: "reject", error: { ...error, message: "busy; caused by key=SECRET" } });
     const call = { method: "GET", path: `/v1/items/${ready}/explain`, timeoutMs: 1_000 } as const;
     const explained = JSON.stringify(await endpointOf(cluster, web, false).request(call));
-    expect([explained.includes("busy"), explained.includes("SECRET")]).toEqual([true, false]);
+    expect([explained.includes("busy"), explained.includes("SECRET")]).toEqual([false, false]);
+    expect(explained).toContain(error.code);
     expect(JSON.stringify(await valueOf(fetchItems(ops, { search: "SECRET" })))).toContain(ready);
   });
 
