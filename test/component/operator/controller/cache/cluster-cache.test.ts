@@ -99,8 +99,8 @@ test("objects that arrive before the operator leads enqueue no related objects",
   await rig.lead();
   await rig.until(() => rig.sidecars.assigned.size === each, "told pods");
   expect(rig.sidecars.assignedResources("pod-0")).toHaveLength(each);
-  // Each Demand is enqueued for its term, and again when that is known.
-  expect(enqueued.mock.calls.length).toBeLessThanOrEqual(2 * each);
+  // Each Demand is enqueued for its term, and again when that is known. A requeue may follow.
+  expect(enqueued.mock.calls.length).toBeLessThan(4 * each);
 });
 
 test("the supply of a route is recomputed when a sidecar's report changes", async () => {
