@@ -6,4 +6,6 @@ fc.configureGlobal({
   seed: testSeed,
   // By itself fast-check makes about 10 elements, whatever a `maxLength` allows.
   defaultSizeToMaxWhenMaxSpecified: true,
+  // Reports in JSON leave out the cause of an error, which is the assertion that has failed.
+  includeErrorInReport: true,
 });
