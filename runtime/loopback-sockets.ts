@@ -1,5 +1,5 @@
 /**
- * What Node cannot do with TCP sockets on 127.0.0.1 of Linux: learn who owns one, and listen
+ * Two operations on loopback TCP sockets of Linux that Node lacks: finding the owner, and listening
  * without accepting. The C library is loaded at the first use, which never comes in a pod.
  *
  * The kernel is asked for one socket (sock_diag(7)). That takes microseconds, however many sockets

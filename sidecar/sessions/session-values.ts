@@ -66,7 +66,7 @@ export interface TierView {
   readonly evictions: number;
   /** The evictions of the last 5 minutes. */
   readonly recentEvictions: number;
-  /** What the Redis listener has refused in the last 5 minutes. Absent without `redis`. */
+  /** The Redis commands that were refused in the last 5 minutes. Absent without `redis`. */
   readonly recentRefusals?: readonly RefusedCommand[];
   /** Why the table cannot be used, as one sentence. Absent if it can. */
   readonly notServing?: string;

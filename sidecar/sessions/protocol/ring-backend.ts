@@ -151,7 +151,7 @@ export class RingBackend implements Backend {
   }
 }
 
-/** What a tag takes in the index of a store. */
+/** The size of one entry in a store's tag index. */
 const indexedTagBytes = 64;
 
 /** Infinity for a new session, and for the tombstone of an unknown id, which takes space too. */

@@ -53,7 +53,7 @@ const recordHeadBytes = 256;
 /** So many primaries write to one store. */
 const writerCount = 3;
 
-/** What the file has under a key. */
+/** The index entries and the value size of a key's committed record. */
 interface Stored {
   /** The tags under which it lists the key. */
   readonly indexed: readonly string[];

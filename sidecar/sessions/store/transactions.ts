@@ -111,7 +111,7 @@ export class Transactions {
     const { bavail, bsize } = statfsSync(dirname(this.#file));
     const bytes = statSync(this.#file).size + bavail * bsize;
     const freeBytes = this.#tables.reduce((left, it) => left - usedBytesOf(it), bytes);
-    // What is left over is for LMDB's own pages, and for the transaction of `#reclaim`.
+    // The margin is for LMDB's own pages, and for the transaction of `#reclaim`.
     this.#budgetBytes = Math.min(freeBytes - 4 * transactionBytes, held.maxBytes) - this.#heldBytes;
     return { bytes, freeBytes };
   }

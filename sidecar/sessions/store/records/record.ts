@@ -95,7 +95,7 @@ export function retainedUntilMs(record: SessionRecord): number {
 const valueRetentionMs = 10_000;
 
 /**
- * What an owner still stores of a record. An expired session becomes a tombstone with the same
+ * Returns the record after a sweep. An expired session becomes a tombstone with the same
  * place in the order, because a former expiry may retain it for weeks.
  */
 export function afterSweep(record: SessionRecord, nowEpochMs: number): SessionRecord | undefined {
