@@ -189,17 +189,45 @@ export function readElection(from: WireReader, end: number): pb.Election {
 
 export function writeStatus(to: WireWriter, it: Init<pb.Status>): number {
   const end = to.size;
-  if (it.flags?.length) to.bytes(18, it.flags);
+  if (it.superseded?.length) to.bytes(58, it.superseded);
+  if (it.granted?.length) to.bytes(50, it.granted);
+  if (it.led?.length) to.bytes(42, it.led);
+  if (it.free?.length) to.bytes(34, it.free);
+  if (it.fit?.length) to.bytes(26, it.fit);
+  if (it.ready?.length) to.bytes(18, it.ready);
   if (it.highestTerm !== undefined && it.highestTerm !== 0) to.double(9, it.highestTerm);
   return to.size - end;
 }
 
 export function readStatus(from: WireReader, end: number): pb.Status {
-  from.count(2);
-  const it: pb.Status = { $typeName: "spillway.sessions.v1.Status", highestTerm: 0, flags: noBytes };
+  from.count(7);
+  const it: pb.Status = { $typeName: "spillway.sessions.v1.Status", highestTerm: 0, ready: noBytes, fit: noBytes, free: noBytes, led: noBytes, granted: noBytes, superseded: noBytes };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.highestTerm = from.double(); break;
-    case 18: it.flags = from.bytes(); break;
+    case 18: it.ready = from.bytes(); break;
+    case 26: it.fit = from.bytes(); break;
+    case 34: it.free = from.bytes(); break;
+    case 42: it.led = from.bytes(); break;
+    case 50: it.granted = from.bytes(); break;
+    case 58: it.superseded = from.bytes(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeTerm(to: WireWriter, it: Init<pb.Term>): number {
+  const end = to.size;
+  if (it.term !== undefined && it.term !== 0) to.double(17, it.term);
+  if (it.partition !== undefined && it.partition !== 0) to.uint32(8, it.partition);
+  return to.size - end;
+}
+
+export function readTerm(from: WireReader, end: number): pb.Term {
+  from.count(2);
+  const it: pb.Term = { $typeName: "spillway.sessions.v1.Term", partition: 0, term: 0 };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 8: it.partition = from.uint32(); break;
+    case 17: it.term = from.double(); break;
     default: from.skip(tag);
   }
   return it;
@@ -209,15 +237,15 @@ export function writeClaim(to: WireWriter, it: Init<pb.Claim>): number {
   const end = to.size;
   if (it.isWon !== undefined && it.isWon !== false) to.bool(24, it.isWon);
   if (it.term !== undefined && it.term !== 0) to.double(17, it.term);
-  if (it.partition !== undefined && it.partition !== 0) to.uint32(8, it.partition);
+  if (it.partitions?.length) to.bytes(10, it.partitions);
   return to.size - end;
 }
 
 export function readClaim(from: WireReader, end: number): pb.Claim {
   from.count(3);
-  const it: pb.Claim = { $typeName: "spillway.sessions.v1.Claim", partition: 0, term: 0, isWon: false };
+  const it: pb.Claim = { $typeName: "spillway.sessions.v1.Claim", partitions: noBytes, term: 0, isWon: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 8: it.partition = from.uint32(); break;
+    case 10: it.partitions = from.bytes(); break;
     case 17: it.term = from.double(); break;
     case 24: it.isWon = from.bool(); break;
     default: from.skip(tag);
@@ -410,7 +438,7 @@ export function readSearched(from: WireReader, end: number): pb.Searched {
 export function writeCopied(to: WireWriter, it: Init<pb.Copied>): number {
   const end = to.size;
   if (it.mayLackWrites !== undefined && it.mayLackWrites !== false) to.bool(40, it.mayLackWrites);
-  for (let at = it.terms?.length ?? 0; at-- > 0; ) to.uint32(34, writeClaim(to, it.terms![at]!));
+  for (let at = it.terms?.length ?? 0; at-- > 0; ) to.uint32(34, writeTerm(to, it.terms![at]!));
   if (it.next !== undefined) to.uint32(26, writeCursor(to, it.next));
   for (let at = it.entries?.length ?? 0; at-- > 0; ) to.uint32(18, writeEntry(to, it.entries![at]!));
   if (it.inSync !== undefined && it.inSync !== false) to.bool(8, it.inSync);
@@ -424,7 +452,7 @@ export function readCopied(from: WireReader, end: number): pb.Copied {
     case 8: it.inSync = from.bool(); break;
     case 18: it.entries.push(readEntry(from, from.end())); break;
     case 26: it.next = readCursor(from, from.end()); break;
-    case 34: it.terms.push(readClaim(from, from.end())); break;
+    case 34: it.terms.push(readTerm(from, from.end())); break;
     case 40: it.mayLackWrites = from.bool(); break;
     default: from.skip(tag);
   }

@@ -18,23 +18,29 @@
  * has one winner. It may join a term that was won, which it needs after a restart. Votes are not
  * stored. Instead, an owner is not *ready* until every vote that it may have given has expired.
  *
+ * Each partition has its own term, vote and lead, but most of them have the same values. So every
+ * rule is written for sets of partitions, and all elections together cost little more than one.
+ *
  * Source: D. Ongaro, "Consensus: Bridging Theory and Practice", 2014, §4.3, §6.4.1 and §9.6.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import {
   byPreference,
   type Epoch,
-  isMajority,
   membersOf,
   type Owner,
   type Owners,
+  PartitionMap,
+  type PartitionSet,
+  partitionSet,
+  partitionsIn,
   ringOf,
 } from "../ring/index.ts";
 import { heartbeatMs, leadMs, voteMs } from "./timing.ts";
 
-/** A request for the vote of one partition. */
+/** A request for the votes of partitions that have the same term. */
 export interface Claim {
-  readonly partition: number;
+  readonly partitions: PartitionSet;
   readonly term: number;
   readonly isWon: boolean;
 }
@@ -43,12 +49,17 @@ export interface Claim {
 export interface Status {
   /** The highest term of any partition. */
   readonly highestTerm: number;
-  /** The bits of `flag`, by partition. */
-  readonly flags: Uint8Array;
+  readonly ready: PartitionSet;
+  readonly fit: PartitionSet;
+  /** The sender's vote is free. */
+  readonly free: PartitionSet;
+  /** The sender hears the primary itself. */
+  readonly led: PartitionSet;
+  /** A claim has got the vote. */
+  readonly granted: PartitionSet;
+  /** A claim is below the stored term. */
+  readonly superseded: PartitionSet;
 }
-
-/** `granted` and `superseded` respond to a claim. `led`: the sender hears the primary itself. */
-const flag = { ready: 1, fit: 2, free: 4, granted: 8, superseded: 16, led: 32 } as const;
 
 /** Between relief pods. Messages may be lost. */
 export type ElectionMessage = { readonly status: Status } & (
@@ -66,8 +77,7 @@ export type ElectionEffect =
 /** The dependencies of an election. */
 export interface ElectionOptions {
   readonly self: NodeId;
-  readonly owner: Pick<Owner, "epoch" | "isInSync" | "termOf" | "raiseTerm">;
-  /** In ascending order. */
+  readonly owner: Pick<Owner, "epoch" | "synced" | "terms" | "raiseTerm">;
   readonly partitions: readonly number[];
   /** A new term must be above this. Infinity: this pod is not fit. */
   readonly termFloor: (nowMs: number) => number;
@@ -93,35 +103,30 @@ export interface ElectionStats {
   readonly termsWon: number;
 }
 
-/** This pod's role among the owners of a partition, in one epoch. */
-interface Role extends Owners {
-  readonly isOwner: boolean;
-  readonly isNextOwner: boolean;
-  /** The owners that are preferred to this pod as the primary. */
-  readonly earlier: readonly NodeId[];
+type SetsByPod = ReadonlyMap<NodeId, PartitionSet>;
+
+/** The partitions of each owner, and how many owners of a partition are a majority. */
+interface Voters {
+  readonly owned: SetsByPod;
+  readonly quorum: number;
 }
 
-interface Partition {
-  readonly id: number;
-  role: Role;
-  /** Infinity while this pod is not in sync. */
-  readyAtMs: number;
-  /** When this pod sent the last heartbeat to which a ready majority has responded. */
-  heardAtMs: number;
-  earlierFitSinceMs: number;
-  /** When the last heartbeat of its primary came, which may be this pod. */
-  ledAtMs: number;
-  /** Infinity while this pod or a peer hears a primary, and if this pod is not an owner. */
-  unledSinceMs: number;
-  vote: { readonly candidate: NodeId; readonly term: number; readonly untilMs: number } | undefined;
-  lead: { readonly term: number; isWon: boolean; untilMs: number } | undefined;
-  resigning: Claim | undefined;
+/** The roles of all pods in one epoch. */
+interface Roles {
+  readonly epoch: Epoch;
+  readonly current: Voters;
+  readonly next: Voters;
+  /** The partitions in which another owner is preferred to this pod as the primary. */
+  readonly earlier: SetsByPod;
+  /** The partitions of this pod. */
+  readonly owned: PartitionSet;
+  readonly ownedNext: PartitionSet;
 }
 
 interface Round {
   readonly sentAtMs: number;
   readonly epoch: Epoch;
-  readonly terms: ReadonlyMap<number, number>;
+  readonly claims: readonly Claim[];
   readonly responses: Map<NodeId, Status>;
 }
 
@@ -131,12 +136,31 @@ export class Election {
   readonly #owner: ElectionOptions["owner"];
   readonly #termFloor: ElectionOptions["termFloor"];
   readonly #emit: ElectionOptions["emit"];
-  readonly #partitions = new Map<number, Partition>();
-  readonly #flagCount: number;
+  readonly #all: PartitionSet;
   readonly #peers = new Map<NodeId, { readonly status: Status; readonly atMs: number }>();
   readonly #rounds = new Map<number, Round>();
-  /** The epoch for which the roles were computed. */
-  #epoch: Epoch;
+  /** Absent while this pod is not in sync. */
+  readonly #readyAtMs = new PartitionMap();
+  /** When this pod sent the last heartbeat to which a ready majority has responded. */
+  readonly #heardAtMs = new PartitionMap();
+  readonly #earlierFitSinceMs = new PartitionMap();
+  /** When the last heartbeat of the primary came, which may be this pod. */
+  readonly #ledAtMs = new PartitionMap();
+  /** Absent while this pod or a peer hears a primary, and if this pod is not an owner. */
+  readonly #unledSinceMs = new PartitionMap();
+  /** The votes that this pod has given. */
+  readonly #votes = {
+    candidate: new PartitionMap<NodeId>(),
+    term: new PartitionMap(),
+    untilMs: new PartitionMap(),
+  };
+  /** This pod's terms as a candidate or a primary. */
+  readonly #leads = { term: new PartitionMap(), untilMs: new PartitionMap() };
+  /** The terms that have ended, until their votes are released. */
+  readonly #resigning = new PartitionMap();
+  /** The partitions whose term in `#leads` or `#resigning` was won. */
+  #won: PartitionSet = 0n;
+  #roles: Roles;
   #lastRound = 0;
   #highestTerm = 0;
   #termsWon = 0;
@@ -150,51 +174,36 @@ export class Election {
     this.#owner = owner;
     this.#termFloor = termFloor;
     this.#emit = emit;
-    this.#epoch = owner.epoch;
-    this.#flagCount = (partitions.at(-1) ?? 0) + 1;
-    for (const id of partitions) {
-      this.#partitions.set(id, {
-        id,
-        role: roleOf(self, owner.epoch, id),
-        readyAtMs: Infinity,
-        heardAtMs: -Infinity,
-        earlierFitSinceMs: Infinity,
-        ledAtMs: -Infinity,
-        unledSinceMs: Infinity,
-        vote: undefined,
-        lead: undefined,
-        resigning: undefined,
-      });
-    }
+    this.#all = partitionSet(partitions);
+    this.#roles = rolesOf(self, owner.epoch, this.#all);
   }
 
   /** @returns the term in which this pod is the partition's primary, or 0. */
   termOf(partition: number): number {
-    const lead = this.#partitions.get(partition)?.lead;
-    return lead?.isWon === true ? lead.term : 0;
+    const won = this.#won & partitionSet([partition]);
+    for (const [term, set] of this.#leads.term.byValue) if ((set & won) !== 0n) return term;
+    return 0;
   }
 
   /** Whether this pod votes in all partitions that it owns or is going to own. */
   isReady(nowMs: number): boolean {
-    return [...this.#partitions.values()].every(
-      ({ role, readyAtMs }) => nowMs >= readyAtMs || !(role.isOwner || role.isNextOwner),
-    );
+    const { owned, ownedNext } = this.#roles;
+    return ((owned | ownedNext) & ~this.#readyAtMs.where((atMs) => nowMs >= atMs)) === 0n;
   }
 
   /** Whether this pod votes in all partitions that it owns now. */
   isVoting(nowMs: number): boolean {
-    return [...this.#partitions.values()].every(
-      ({ role, readyAtMs }) => nowMs >= readyAtMs || !role.isOwner,
-    );
+    return this.#ready(nowMs) === this.#roles.owned;
   }
 
   stats(nowMs: number): ElectionStats {
-    let [primaryPartitions, partitionsWithoutPrimary] = [0, 0];
-    for (const { lead, unledSinceMs } of this.#partitions.values()) {
-      if (lead?.isWon === true) primaryPartitions += 1;
-      else if (nowMs - unledSinceMs >= withoutPrimaryMs) partitionsWithoutPrimary += 1;
-    }
-    return { primaryPartitions, partitionsWithoutPrimary, termsWon: this.#termsWon };
+    const primary = this.#leads.term.where() & this.#won;
+    const unled = this.#unledSinceMs.where((sinceMs) => nowMs - sinceMs >= withoutPrimaryMs);
+    return {
+      primaryPartitions: partitionsIn(primary).length,
+      partitionsWithoutPrimary: partitionsIn(unled & ~primary).length,
+      termsWon: this.#termsWon,
+    };
   }
 
   nextDeadlineMs(): number {
@@ -209,30 +218,22 @@ export class Election {
 
   /** Ends the terms that cannot continue. Call it when the epoch has changed. */
   review(nowMs: number): void {
-    const ending: Partition[] = [];
-    const isNewEpoch = this.#epoch !== this.#owner.epoch;
-    this.#epoch = this.#owner.epoch;
-    this.#lapseAtMs = Infinity;
-    for (const partition of this.#partitions.values()) {
-      const { id, lead } = partition;
-      if (isNewEpoch) partition.role = roleOf(this.#self, this.#epoch, id);
-      if (!this.#owner.isInSync(id)) partition.readyAtMs = Infinity;
-      else if (partition.readyAtMs === Infinity) partition.readyAtMs = nowMs + voteMs;
-      this.#highestTerm = Math.max(this.#highestTerm, this.#owner.termOf(id));
-      const isBehind = this.#anyPeerHas(partition.role.earlier, id, flag.fit, nowMs);
-      partition.earlierFitSinceMs = isBehind
-        ? Math.min(partition.earlierFitSinceMs, nowMs)
-        : Infinity;
-      partition.unledSinceMs = this.#lacksPrimary(partition, nowMs)
-        ? Math.min(partition.unledSinceMs, nowMs)
-        : Infinity;
-      if (lead === undefined) continue;
-      const yields = nowMs - partition.earlierFitSinceMs >= (lead.isWon ? handBackMs : 0);
-      const isDeposed = this.#owner.termOf(id) > lead.term || !this.#isReady(partition, nowMs);
-      if (nowMs >= lead.untilMs || yields || isDeposed || this.#isStopping) ending.push(partition);
-      else this.#lapseAtMs = Math.min(this.#lapseAtMs, lead.untilMs);
-    }
-    this.#resign(ending, nowMs);
+    const { epoch, synced, terms } = this.#owner;
+    if (epoch !== this.#roles.epoch) this.#roles = rolesOf(this.#self, epoch, this.#all);
+    const { earlier, current, owned } = this.#roles;
+    this.#readyAtMs.retain(synced, nowMs + voteMs);
+    this.#highestTerm = Math.max(this.#highestTerm, ...terms.byValue.keys());
+    const behind = this.#anyPeerHas(earlier, "fit", nowMs);
+    this.#earlierFitSinceMs.retain(behind, nowMs);
+    // A pod that is cut off from the primary alone learns from the third owner that there is one.
+    const led = recent(this.#ledAtMs, nowMs) | this.#anyPeerHas(current.owned, "led", nowMs);
+    this.#unledSinceMs.retain(owned & ~led, nowMs);
+    const handedBack = this.#earlierFitSinceMs.where((sinceMs) => nowMs - sinceMs >= handBackMs);
+    const lapsed = this.#leads.untilMs.where((untilMs) => nowMs >= untilMs);
+    let ending = lapsed | handedBack | (behind & ~this.#won) | (this.#all & ~this.#ready(nowMs));
+    for (const [term, set] of this.#leads.term.byValue) ending |= above(terms, term, set);
+    this.#resign(this.#isStopping ? this.#all : ending, nowMs);
+    this.#lapseAtMs = Math.min(...this.#leads.untilMs.byValue.keys());
   }
 
   /** Resigns everywhere, for good. The pod still votes. */
@@ -242,27 +243,23 @@ export class Election {
   }
 
   /** Ends a term, unless it has ended already. */
-  endTerm(id: number, term: number, nowMs: number): void {
-    const partition = this.#partitions.get(id);
-    if (partition?.lead?.term === term) this.#resign([partition], nowMs);
+  endTerm(partition: number, term: number, nowMs: number): void {
+    this.#resign(partitionSet([partition]) & this.#leads.term.with(term), nowMs);
   }
 
   /** Ends all terms. The pod may stand again. */
   endTerms(nowMs: number): void {
-    this.#resign([...this.#partitions.values()], nowMs);
+    this.#resign(this.#all, nowMs);
   }
 
   /** Frees the votes of terms that this pod has resigned, so that nobody waits for their expiry. */
-  release(ids: readonly number[], nowMs: number): void {
-    const claims: Claim[] = [];
-    for (const id of ids) {
-      const partition = this.#partitions.get(id);
-      if (partition?.resigning === undefined) continue;
-      claims.push(partition.resigning);
-      partition.resigning = undefined;
-    }
-    if (claims.length === 0) return;
-    this.#free(this.#self, claims);
+  release(partitions: readonly number[], nowMs: number): void {
+    const released = partitionSet(partitions) & this.#resigning.where();
+    if (released === 0n) return;
+    const claims = this.#claimsOf(this.#resigning, released);
+    this.#resigning.delete(released);
+    this.#won &= ~released;
+    this.#freeVotes(this.#self, claims);
     this.#broadcast({ type: "release", claims, status: this.#status(nowMs) });
   }
 
@@ -281,7 +278,7 @@ export class Election {
       const round = this.#rounds.get(message.round);
       if (round?.epoch === this.#owner.epoch) this.#count(round, from, message.status, nowMs);
     } else if (isCurrent) {
-      this.#free(from, message.claims);
+      this.#freeVotes(from, message.claims);
       if (message.claims.some(({ isWon }) => isWon)) this.#sendHeartbeat(nowMs);
     }
   }
@@ -289,23 +286,14 @@ export class Election {
   #sendHeartbeat(nowMs: number): void {
     this.#heartbeatAtMs = nowMs + heartbeatMs;
     this.review(nowMs);
-    const claims: Claim[] = [];
     const nextTerm = Math.max(this.#highestTerm, this.#termFloor(nowMs)) + 1;
-    for (const partition of this.#partitions.values()) {
-      if (nextTerm !== Infinity && this.#mayStand(partition, nowMs)) {
-        partition.lead = {
-          term: nextTerm,
-          isWon: false,
-          untilMs: nowMs + 2 * heartbeatMs,
-        };
-        this.#lapseAtMs = Math.min(this.#lapseAtMs, partition.lead.untilMs);
-      }
-      const { id, lead } = partition;
-      if (lead !== undefined) claims.push({ partition: id, term: lead.term, isWon: lead.isWon });
-    }
+    const standing = nextTerm === Infinity ? 0n : this.#mayStand(nowMs);
+    this.#leads.term.set(standing, nextTerm);
+    this.#leads.untilMs.set(standing, nowMs + 2 * heartbeatMs);
+    this.#lapseAtMs = Math.min(...this.#leads.untilMs.byValue.keys());
+    const claims = this.#claimsOf(this.#leads.term, this.#all);
     const status = this.#vote(this.#self, claims, nowMs);
-    const terms = new Map(claims.map(({ partition, term }) => [partition, term]));
-    const round = { sentAtMs: nowMs, epoch: this.#owner.epoch, terms, responses: new Map() };
+    const round = { sentAtMs: nowMs, epoch: this.#owner.epoch, claims, responses: new Map() };
     this.#lastRound += 1;
     this.#rounds.set(this.#lastRound, round);
     this.#rounds.delete(this.#lastRound - leadMs / heartbeatMs);
@@ -313,113 +301,120 @@ export class Election {
     this.#count(round, this.#self, status, nowMs);
   }
 
-  #mayStand(partition: Partition, nowMs: number): boolean {
-    const { id, lead, resigning, earlierFitSinceMs } = partition;
-    if ((lead ?? resigning) !== undefined || earlierFitSinceMs !== Infinity) return false;
-    if (!this.#isFit(partition, nowMs) || !isFree(partition, nowMs)) return false;
-    const wouldVote = (nodeId: NodeId): boolean =>
-      nodeId === this.#self || has(this.#recent(nodeId, nowMs), id, flag.ready | flag.free);
-    return isMajority(partition.role.current, wouldVote);
+  #mayStand(nowMs: number): PartitionSet {
+    const claimed = this.#leads.term.where() | this.#resigning.where();
+    const open = this.#fit(nowMs) & this.#free(nowMs) & ~claimed & ~this.#earlierFitSinceMs.where();
+    return majorityIn(open, this.#roles.current, (pod) => {
+      const { ready = 0n, free = 0n } = this.#recentStatus(pod, nowMs) ?? {};
+      return pod === this.#self ? open : ready & free;
+    });
   }
 
-  #vote(candidate: NodeId, claims: readonly Claim[], nowMs: number): Status {
-    const responses = new Uint8Array(this.#flagCount);
-    for (const { partition: id, term, isWon } of claims) {
-      const partition = this.#partitions.get(id);
-      if (partition === undefined) continue;
-      if (isWon) partition.ledAtMs = nowMs;
-      const storedTerm = this.#owner.termOf(id);
-      if (term < storedTerm) responses[id] = flag.superseded;
-      const isRenewal = partition.vote?.candidate === candidate && partition.vote.term === term;
-      const mayVote = this.#isReady(partition, nowMs) || partition.role.isNextOwner;
-      const isOpen = term > storedTerm || (term === storedTerm && (isWon || isRenewal));
-      if (!mayVote || !isOpen || !(isRenewal || isFree(partition, nowMs))) continue;
-      this.#owner.raiseTerm(id, term);
-      partition.vote = { candidate, term, untilMs: nowMs + voteMs };
-      responses[id] = flag.granted;
+  #claimsOf(terms: PartitionMap, among: PartitionSet): Claim[] {
+    const claims: Claim[] = [];
+    for (const [term, set] of terms.byValue) {
+      claims.push(
+        { partitions: set & among & this.#won, term, isWon: true },
+        { partitions: set & among & ~this.#won, term, isWon: false },
+      );
     }
-    return this.#status(nowMs, responses);
+    return claims.filter(({ partitions }) => partitions !== 0n);
+  }
+
+  /** @param claims They must be disjoint. */
+  #vote(candidate: NodeId, claims: readonly Claim[], nowMs: number): Status {
+    const { terms } = this.#owner;
+    const mayVote = this.#ready(nowMs) | this.#roles.ownedNext;
+    const free = this.#free(nowMs);
+    let [granted, superseded, led] = [0n, 0n, 0n];
+    for (const { partitions, term, isWon } of claims) {
+      if (isWon) led |= partitions;
+      superseded |= above(terms, term, partitions);
+      const renewed = this.#votedFor(candidate, term);
+      const open = isWon ? free : free & ~terms.with(term);
+      const given = partitions & mayVote & ~superseded & (renewed | open);
+      const fresh = given & ~renewed;
+      for (const partition of partitionsIn(fresh)) this.#owner.raiseTerm(partition, term);
+      this.#votes.candidate.set(fresh, candidate);
+      this.#votes.term.set(fresh, term);
+      granted |= given;
+    }
+    this.#votes.untilMs.set(granted, nowMs + voteMs);
+    this.#ledAtMs.set(led, nowMs);
+    return this.#status(nowMs, granted, superseded);
   }
 
   #count(round: Round, from: NodeId, status: Status, nowMs: number): void {
+    const { current, next } = this.#roles;
     round.responses.set(from, status);
-    const superseded: Partition[] = [];
-    const own = round.responses.get(this.#self);
-    for (const partition of this.#partitions.values()) {
-      const { id, lead } = partition;
-      const { current, next } = partition.role;
-      if (partition.heardAtMs < round.sentAtMs && majorityHas(current, round, id, flag.ready)) {
-        partition.heardAtMs = round.sentAtMs;
-      }
-      if (lead === undefined || lead.term !== round.terms.get(id)) continue;
-      if (has(status, id, flag.superseded)) superseded.push(partition);
-      const hasOld = majorityHas(current, round, id, flag.ready | flag.granted);
-      const hasNext = majorityHas(next, round, id, flag.granted);
-      if (!has(own, id, flag.granted) || !hasOld || !hasNext) continue;
-      if (!lead.isWon) this.#termsWon += 1;
-      lead.isWon = true;
-      lead.untilMs = Math.max(lead.untilMs, round.sentAtMs + leadMs);
-    }
-    this.#resign(superseded, nowMs);
+    const readyAt = (pod: NodeId): PartitionSet => round.responses.get(pod)?.ready ?? 0n;
+    const grantedBy = (pod: NodeId): PartitionSet => round.responses.get(pod)?.granted ?? 0n;
+    this.#heardAtMs.raise(majorityIn(this.#all, current, readyAt), round.sentAtMs);
+    let claimed = 0n;
+    for (const it of round.claims) claimed |= it.partitions & this.#leads.term.with(it.term);
+    const ofCurrent = majorityIn(claimed, current, (pod) => readyAt(pod) & grantedBy(pod));
+    const ofNext = majorityIn(claimed, next, grantedBy);
+    const won = grantedBy(this.#self) & ofCurrent & ofNext;
+    this.#termsWon += partitionsIn(won & ~this.#won).length;
+    this.#won |= won;
+    this.#leads.untilMs.raise(won, round.sentAtMs + leadMs);
+    this.#resign(claimed & status.superseded, nowMs);
   }
 
-  #resign(partitions: readonly Partition[], nowMs: number): void {
-    const [won, lost]: [number[], number[]] = [[], []];
-    for (const partition of partitions) {
-      const { id, lead } = partition;
-      if (lead === undefined) continue;
-      partition.resigning = { partition: id, term: lead.term, isWon: lead.isWon };
-      partition.lead = undefined;
-      (lead.isWon ? won : lost).push(id);
-    }
-    if (won.length > 0) this.#emit({ type: "resigned", partitions: won });
-    this.release(lost, nowMs);
+  #resign(partitions: PartitionSet, nowMs: number): void {
+    const ending = partitions & this.#leads.term.where();
+    if (ending === 0n) return;
+    for (const [term, set] of this.#leads.term.byValue) this.#resigning.set(set & ending, term);
+    for (const field of Object.values(this.#leads)) field.delete(ending);
+    const won = ending & this.#won;
+    if (won !== 0n) this.#emit({ type: "resigned", partitions: partitionsIn(won) });
+    this.release(partitionsIn(ending & ~won), nowMs);
   }
 
-  #free(candidate: NodeId, claims: readonly Claim[]): void {
-    for (const { partition: id, term } of claims) {
-      const partition = this.#partitions.get(id);
-      if (partition?.vote?.candidate !== candidate || partition.vote.term !== term) continue;
-      partition.vote = undefined;
-    }
+  #freeVotes(candidate: NodeId, claims: readonly Claim[]): void {
+    let freed = 0n;
+    for (const { partitions, term } of claims)
+      freed |= partitions & this.#votedFor(candidate, term);
+    for (const field of Object.values(this.#votes)) field.delete(freed);
   }
 
-  /** @param flags the responses to claims, to which the rest is added. */
-  #status(nowMs: number, flags = new Uint8Array(this.#flagCount)): Status {
-    const hasBackend = this.#termFloor(nowMs) !== Infinity;
-    for (const partition of this.#partitions.values()) {
-      flags[partition.id] =
-        (flags[partition.id] ?? 0) |
-        (this.#isReady(partition, nowMs) ? flag.ready : 0) |
-        (hasBackend && this.#isFit(partition, nowMs) ? flag.fit : 0) |
-        (isFree(partition, nowMs) ? flag.free : 0) |
-        (nowMs - partition.ledAtMs < recentMs ? flag.led : 0);
-    }
-    return { highestTerm: this.#highestTerm, flags };
+  #votedFor(candidate: NodeId, term: number): PartitionSet {
+    return this.#votes.candidate.with(candidate) & this.#votes.term.with(term);
   }
 
-  #isReady({ role, readyAtMs }: Partition, nowMs: number): boolean {
-    return nowMs >= readyAtMs && role.isOwner;
+  #status(nowMs: number, granted = 0n, superseded = 0n): Status {
+    return {
+      highestTerm: this.#highestTerm,
+      ready: this.#ready(nowMs),
+      fit: this.#termFloor(nowMs) === Infinity ? 0n : this.#fit(nowMs),
+      free: this.#free(nowMs),
+      led: recent(this.#ledAtMs, nowMs),
+      granted,
+      superseded,
+    };
   }
 
-  #isFit(partition: Partition, nowMs: number): boolean {
-    const hearsMajority = nowMs - partition.heardAtMs < recentMs;
-    return this.#isReady(partition, nowMs) && !this.#isStopping && hearsMajority;
+  #ready(nowMs: number): PartitionSet {
+    return this.#roles.owned & this.#readyAtMs.where((atMs) => nowMs >= atMs);
   }
 
-  /** A pod that is cut off from the primary alone learns from the third owner that there is one. */
-  #lacksPrimary({ id, role, ledAtMs }: Partition, nowMs: number): boolean {
-    if (!role.isOwner || nowMs - ledAtMs < recentMs) return false;
-    return !this.#anyPeerHas(role.current, id, flag.led, nowMs);
+  #fit(nowMs: number): PartitionSet {
+    return this.#isStopping ? 0n : this.#ready(nowMs) & recent(this.#heardAtMs, nowMs);
   }
 
-  #anyPeerHas(peers: readonly NodeId[], id: number, bits: number, nowMs: number): boolean {
-    for (const peer of peers) if (has(this.#recent(peer, nowMs), id, bits)) return true;
-    return false;
+  #free(nowMs: number): PartitionSet {
+    return this.#all & ~this.#votes.untilMs.where((untilMs) => nowMs < untilMs);
   }
 
-  #recent(nodeId: NodeId, nowMs: number): Status | undefined {
-    const peer = this.#peers.get(nodeId);
+  /** @param among The partitions in which each peer counts. */
+  #anyPeerHas(among: SetsByPod, flag: "fit" | "led", nowMs: number): PartitionSet {
+    let found = 0n;
+    for (const [pod, set] of among) found |= set & (this.#recentStatus(pod, nowMs)?.[flag] ?? 0n);
+    return found;
+  }
+
+  #recentStatus(pod: NodeId, nowMs: number): Status | undefined {
+    const peer = this.#peers.get(pod);
     return peer !== undefined && nowMs - peer.atMs < recentMs ? peer.status : undefined;
   }
 
@@ -430,25 +425,54 @@ export class Election {
   }
 }
 
-function roleOf(self: NodeId, epoch: Epoch, partition: number): Role {
-  const { current, next } = ringOf(epoch).ownersOf(partition);
-  const order = byPreference({ current, next });
-  const isOwner = current.includes(self);
-  const earlier = isOwner ? order.slice(0, order.indexOf(self)) : order;
-  return { current, next, isOwner, isNextOwner: next.includes(self), earlier };
+function rolesOf(self: NodeId, epoch: Epoch, all: PartitionSet): Roles {
+  const setsBy = (podsOf: (owners: Owners) => readonly NodeId[]): SetsByPod => {
+    const sets = new Map<NodeId, PartitionSet>();
+    for (const partition of partitionsIn(all)) {
+      for (const pod of podsOf(ringOf(epoch).ownersOf(partition))) {
+        sets.set(pod, (sets.get(pod) ?? 0n) | partitionSet([partition]));
+      }
+    }
+    return sets;
+  };
+  const votersOf = (which: keyof Owners): Voters => {
+    // All partitions have the same number of owners.
+    const { length } = ringOf(epoch).ownersOf(0)[which];
+    return { owned: setsBy((it) => it[which]), quorum: length && Math.floor(length / 2) + 1 };
+  };
+  const earlier = setsBy((owners) => {
+    const order = byPreference(owners);
+    return order.includes(self) ? order.slice(0, order.indexOf(self)) : order;
+  });
+  const [current, next] = [votersOf("current"), votersOf("next")];
+  const [owned = 0n, ownedNext = 0n] = [current.owned.get(self), next.owned.get(self)];
+  return { epoch, current, next, earlier, owned, ownedNext };
 }
 
-/** `isMajority` without its closure, because this runs thousands of times for each heartbeat. */
-function majorityHas(owners: readonly NodeId[], round: Round, id: number, bits: number): boolean {
-  let count = 0;
-  for (const owner of owners) if (has(round.responses.get(owner), id, bits)) count += 1;
-  return count > owners.length / 2 || owners.length === 0;
+/** Returns those of the partitions that a majority of their owners has in its set. */
+function majorityIn(
+  partitions: PartitionSet,
+  { owned, quorum }: Voters,
+  setOf: (pod: NodeId) => PartitionSet,
+): PartitionSet {
+  // The set at index n has the partitions that at least n owners have.
+  const atLeast = [partitions];
+  for (const [pod, own] of owned) {
+    const set = own & setOf(pod);
+    for (let count = quorum; count > 0; count -= 1) {
+      atLeast[count] = (atLeast[count] ?? 0n) | ((atLeast[count - 1] ?? 0n) & set);
+    }
+  }
+  return atLeast[quorum] ?? 0n;
 }
 
-function isFree({ vote }: Partition, nowMs: number): boolean {
-  return vote === undefined || nowMs >= vote.untilMs;
+/** Returns those of the partitions whose stored term is above `term`. */
+function above(terms: PartitionMap, term: number, partitions: PartitionSet): PartitionSet {
+  const others = partitions & ~terms.with(term);
+  // A stable primary needs no search, however many distinct terms there are.
+  return others === 0n ? 0n : others & terms.where((it) => it > term);
 }
 
-function has(status: Status | undefined, partition: number, bits: number): boolean {
-  return ((status?.flags[partition] ?? 0) & bits) === bits;
+function recent(timesMs: PartitionMap, nowMs: number): PartitionSet {
+  return timesMs.where((atMs) => nowMs - atMs < recentMs);
 }

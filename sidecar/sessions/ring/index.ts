@@ -42,3 +42,4 @@ export {
   type RingChange,
   type RingEpoch,
 } from "./consensus.ts";
+export { PartitionMap, type PartitionSet, partitionSet, partitionsIn } from "./partition-sets.ts";

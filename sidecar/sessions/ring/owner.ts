@@ -53,6 +53,7 @@ import {
   type TermStore,
 } from "../store/records/index.ts";
 import { type Epoch, hasMember } from "./owners.ts";
+import { PartitionMap, type PartitionSet, partitionSet } from "./partition-sets.ts";
 import {
   isUnwanted,
   joinDigests,
@@ -161,6 +162,9 @@ export class Owner {
   /** The owners that may have lacked writes when this one, which did too, copied from them. */
   readonly #lackingSources = new Set<NodeId>();
   #lossAtMs: number | undefined;
+  /** The caches of `synced` and `terms`. */
+  #synced: PartitionSet | undefined;
+  #termSets: PartitionMap | undefined;
 
   constructor(components: OwnerComponents, nowMs: number) {
     const { self, epoch, store, terms, newGeneration } = components;
@@ -243,6 +247,17 @@ export class Owner {
     return !this.#isReplaced && this.#antiEntropy.isInSync(partition);
   }
 
+  /** The partitions for which `isInSync` holds. */
+  get synced(): PartitionSet {
+    if (this.#isReplaced) return 0n;
+    return (this.#synced ??= partitionSet(this.#antiEntropy.syncedPartitions));
+  }
+
+  /** A snapshot of `termOf`, for the partitions that have a term. */
+  get terms(): PartitionMap {
+    return (this.#termSets ??= new PartitionMap(this.#terms.all));
+  }
+
   /** The highest term of a partition that it has voted for or seen. 0: none. */
   termOf(partition: number): number {
     return this.#terms.all.get(partition) ?? 0;
@@ -250,7 +265,9 @@ export class Owner {
 
   /** From now on it rejects the reads and writes of lower terms (fencing). */
   raiseTerm(partition: number, term: number): void {
-    if (term > this.termOf(partition)) this.#terms.set(partition, term);
+    if (term <= this.termOf(partition)) return;
+    this.#terms.set(partition, term);
+    this.#termSets = undefined;
   }
 
   nextDeadlineMs(): number {
@@ -432,6 +449,7 @@ export class Owner {
   }
 
   #save(): void {
+    this.#synced = undefined;
     this.#components.state.save({
       generation: this.#generation,
       view: this.#membership.fullView(),

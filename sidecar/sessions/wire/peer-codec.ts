@@ -6,6 +6,7 @@ import { adLimits, decodeAd, encodeAd, type FeatureAd } from "../../peers/negoti
 import {
   digestBytes,
   type Member,
+  type PartitionSet,
   type RingRequest,
   type RingResponse,
   type View,
@@ -22,7 +23,7 @@ import {
   type RecordLayout,
   recordSize,
 } from "../store/record-bytes.ts";
-import type { Claim, ElectionMessage } from "../protocol/election.ts";
+import type { ElectionMessage, Status } from "../protocol/election.ts";
 import type { PeerMessage } from "../protocol/relief-engine.ts";
 import { toLatin1 } from "../session-keys.ts";
 import { decodeWith, malformed, oneofOf, valid } from "./wire.ts";
@@ -53,6 +54,7 @@ export type WireMessage = PeerMessage | { readonly type: "ping"; readonly sentAt
 const maxMembers = 128;
 /** The last time that a `Date` can have. */
 const maxEpochMs = 8.64e15;
+const setBytes = partitionCount / 8;
 
 /** About the size of a message. No part is free, so a batch stays within the codec's limit. */
 export function estimatePeerBytes(message: WireMessage): number {
@@ -60,7 +62,7 @@ export function estimatePeerBytes(message: WireMessage): number {
   if (message.type === "election") {
     const { view, message: election } = message;
     const claimCount = election.type === "votes" ? 0 : election.claims.length;
-    return sizeBytes + encodeView(view).length + election.status.flags.length + 17 * claimCount;
+    return sizeBytes + encodeView(view).length + (setBytes + 16) * (6 + claimCount);
   }
   if (message.type === "ping" || message.type === "pong") return sizeBytes;
   const body = message.type === "request" ? message.request : message.response;
@@ -91,7 +93,7 @@ function messageToWire(message: WireMessage, layout?: RecordLayout): Init<wire.P
   if (message.type === "ping") return { kind: oneofOf(message) };
   if (message.type === "pong") return { kind: oneofOf({ ...message, ad: encodeAd(message.ad) }) };
   if (message.type === "election")
-    return { view: encodeView(message.view), kind: oneofOf(message.message) };
+    return { view: encodeView(message.view), kind: electionToWire(message.message) };
   const body = message.type === "request" ? message.request : message.response;
   return {
     view: "view" in body ? encodeView(body.view) : undefined,
@@ -149,20 +151,52 @@ function readMessage(message: wire.PeerMessage): WireMessage {
   }
 }
 
-function readElection(type: ElectionMessage["type"], it: wire.Election): ElectionMessage {
-  const { highestTerm, flags } = it.status ?? malformed();
-  const status = {
-    highestTerm: valid.integer(highestTerm),
-    flags: valid.value(flags, partitionCount),
+function electionToWire(message: ElectionMessage): Init<wire.PeerMessage>["kind"] {
+  const claims = message.type === "votes" ? [] : message.claims;
+  const value = {
+    status: convertStatus(message.status, encodeSet),
+    round: message.type === "release" ? 0 : message.round,
+    claims: claims.map((it) => ({ ...it, partitions: encodeSet(it.partitions) })),
   };
-  const claims = it.claims.map(readClaim);
+  return { case: message.type, value };
+}
+
+function readElection(type: ElectionMessage["type"], it: wire.Election): ElectionMessage {
+  const status = convertStatus(it.status ?? malformed(), readSet);
+  valid.integer(status.highestTerm);
+  let claimed = 0n;
+  const claims = it.claims.map(({ partitions: bytes, term, isWon }) => {
+    const partitions = readSet(bytes);
+    if (partitions === 0n || (partitions & claimed) !== 0n) malformed();
+    claimed |= partitions;
+    return { partitions, term: valid.integer(term), isWon };
+  });
   if (type === "release") return { type, status, claims };
   const round = valid.integer(it.round);
   return type === "votes" ? { type, status, round } : { type, status, round, claims };
 }
 
-function readClaim({ partition, term, isWon }: wire.Claim): Claim {
-  return { partition: valid.partition(partition), term: valid.integer(term), isWon };
+type StatusOf<Set> = { readonly [Key in keyof Status]: Key extends "highestTerm" ? number : Set };
+
+function convertStatus<From, To>(it: StatusOf<From>, convert: (set: From) => To): StatusOf<To> {
+  return {
+    highestTerm: it.highestTerm,
+    ready: convert(it.ready),
+    fit: convert(it.fit),
+    free: convert(it.free),
+    led: convert(it.led),
+    granted: convert(it.granted),
+    superseded: convert(it.superseded),
+  };
+}
+
+function encodeSet(set: PartitionSet): Uint8Array {
+  const digits = set.toString(16);
+  return Buffer.from(digits.length % 2 === 0 ? digits : `0${digits}`, "hex");
+}
+
+function readSet(bytes: Uint8Array): PartitionSet {
+  return BigInt(`0x0${Buffer.from(valid.value(bytes, setBytes)).toString("hex")}`);
 }
 
 function readRequest(message: wire.PeerMessage): RingRequest {
@@ -211,7 +245,9 @@ function readResponse(message: wire.PeerMessage): RingResponse {
         mayLackWrites: it.mayLackWrites,
         view: readView(message.view),
         next: it.next && readCursor(it.next),
-        terms: new Map(it.terms.map(readClaim).map(({ partition, term }) => [partition, term])),
+        terms: new Map(
+          it.terms.map(({ partition, term }) => [valid.partition(partition), valid.integer(term)]),
+        ),
         entries: it.entries.map(readEntry),
       };
     default:

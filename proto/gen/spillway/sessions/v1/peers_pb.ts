@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/sessions/v1/peers.proto.
  */
 export const file_spillway_sessions_v1_peers: GenFile = /*@__PURE__*/
-  fileDesc("CiBzcGlsbHdheS9zZXNzaW9ucy92MS9wZWVycy5wcm90bxIUc3BpbGx3YXkuc2Vzc2lvbnMudjEiQAoJUGVlckJhdGNoEjMKCG1lc3NhZ2VzGAEgAygLMiEuc3BpbGx3YXkuc2Vzc2lvbnMudjEuUGVlck1lc3NhZ2Ui/QUKC1BlZXJNZXNzYWdlEgwKBHZpZXcYASABKAwSDAoEY2FsbBgCIAEoARITCgtpc19ieV9vd25lchgDIAEoCBIqCgRwaW5nGAQgASgLMhouc3BpbGx3YXkuc2Vzc2lvbnMudjEuUGluZ0gAEioKBHBvbmcYBSABKAsyGi5zcGlsbHdheS5zZXNzaW9ucy52MS5Qb25nSAASMwoJaGVhcnRiZWF0GAYgASgLMh4uc3BpbGx3YXkuc2Vzc2lvbnMudjEuRWxlY3Rpb25IABIvCgV2b3RlcxgHIAEoCzIeLnNwaWxsd2F5LnNlc3Npb25zLnYxLkVsZWN0aW9uSAASMQoHcmVsZWFzZRgIIAEoCzIeLnNwaWxsd2F5LnNlc3Npb25zLnYxLkVsZWN0aW9uSAASMgoFd3JpdGUYCSABKAsyIS5zcGlsbHdheS5zZXNzaW9ucy52MS5Xcml0ZVJlY29yZEgAEjAKBHJlYWQYCiABKAsyIC5zcGlsbHdheS5zZXNzaW9ucy52MS5SZWFkUmVjb3JkSAASNQoGc2VhcmNoGAsgASgLMiMuc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2VhcmNoUmVjb3Jkc0gAEjEKBGNvcHkYDCABKAsyIS5zcGlsbHdheS5zZXNzaW9ucy52MS5Db3B5UmVjb3Jkc0gAEjAKB3dyaXR0ZW4YDSABKAsyHS5zcGlsbHdheS5zZXNzaW9ucy52MS5Xcml0dGVuSAASLAoFZm91bmQYDiABKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5Gb3VuZEgAEjIKCHNlYXJjaGVkGA8gASgLMh4uc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2VhcmNoZWRIABIuCgZjb3BpZWQYECABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5Db3BpZWRIABIwCghvdXRkYXRlZBgRIAEoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLlNpZ25hbEgAQgYKBGtpbmQiqAEKBFZpZXcSDgoGbnVtYmVyGAEgASgBEi0KB21lbWJlcnMYAiADKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5NZW1iZXISKgoEbmV4dBgDIAMoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLk1lbWJlchI1CgtnZW5lcmF0aW9ucxgEIAMoCzIgLnNwaWxsd2F5LnNlc3Npb25zLnYxLkdlbmVyYXRpb24iJwoGTWVtYmVyEg8KB25vZGVfaWQYASABKAkSDAoEem9uZRgCIAEoCSIxCgpHZW5lcmF0aW9uEg8KB25vZGVfaWQYASABKAkSEgoKZ2VuZXJhdGlvbhgCIAEoASIaCgRQaW5nEhIKCnNlbnRfYXRfbXMYASABKAEiTgoEUG9uZxISCgpzZW50X2F0X21zGAEgASgBEhAKCGVwb2NoX21zGAIgASgBEhQKDGdyb3d0aF9ieXRlcxgDIAEoARIKCgJhZBgEIAEoDCJ0CghFbGVjdGlvbhIsCgZzdGF0dXMYASABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5TdGF0dXMSDQoFcm91bmQYAiABKAESKwoGY2xhaW1zGAMgAygLMhsuc3BpbGx3YXkuc2Vzc2lvbnMudjEuQ2xhaW0iLQoGU3RhdHVzEhQKDGhpZ2hlc3RfdGVybRgBIAEoARINCgVmbGFncxgCIAEoDCI4CgVDbGFpbRIRCglwYXJ0aXRpb24YASABKA0SDAoEdGVybRgCIAEoARIOCgZpc193b24YAyABKAgiJAoFRW50cnkSCwoDa2V5GAEgASgJEg4KBnJlY29yZBgCIAEoDCI5CgZDdXJzb3ISEQoJcGFydGl0aW9uGAEgASgNEhIKBWFmdGVyGAIgASgJSACIAQFCCAoGX2FmdGVyIlUKC1dyaXRlUmVjb3JkEioKBWVudHJ5GAEgASgLMhsuc3BpbGx3YXkuc2Vzc2lvbnMudjEuRW50cnkSEQoEdGVybRgCIAEoAUgAiAEBQgcKBV90ZXJtIicKClJlYWRSZWNvcmQSCwoDa2V5GAEgASgJEgwKBHRlcm0YAiABKAEiTQoNU2VhcmNoUmVjb3JkcxILCgN0YWcYASABKAkSEQoJcGFydGl0aW9uGAIgASgNEhIKBWFmdGVyGAMgASgJSACIAQFCCAoGX2FmdGVyImkKC0NvcHlSZWNvcmRzEioKBGZyb20YASABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5DdXJzb3ISLgoHZGlnZXN0cxgCIAEoCzIdLnNwaWxsd2F5LnNlc3Npb25zLnYxLkRpZ2VzdHMiKwoHRGlnZXN0cxINCgVieXRlcxgBIAEoDBIRCgljdXRvZmZfbXMYAiABKAEiGgoHV3JpdHRlbhIPCgdpbl9zeW5jGAEgASgIIjgKBUZvdW5kEg8KB2luX3N5bmMYASABKAgSEwoGcmVjb3JkGAIgASgMSACIAQFCCQoHX3JlY29yZCJeCghTZWFyY2hlZBIPCgdpbl9zeW5jGAEgASgIEiwKB2VudHJpZXMYAiADKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5FbnRyeRITCgtpc19jb21wbGV0ZRgDIAEoCCK4AQoGQ29waWVkEg8KB2luX3N5bmMYASABKAgSLAoHZW50cmllcxgCIAMoCzIbLnNwaWxsd2F5LnNlc3Npb25zLnYxLkVudHJ5EioKBG5leHQYAyABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5DdXJzb3ISKgoFdGVybXMYBCADKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5DbGFpbRIXCg9tYXlfbGFja193cml0ZXMYBSABKAhiBnByb3RvMw", [file_spillway_sessions_v1_channel]);
+  fileDesc("CiBzcGlsbHdheS9zZXNzaW9ucy92MS9wZWVycy5wcm90bxIUc3BpbGx3YXkuc2Vzc2lvbnMudjEiQAoJUGVlckJhdGNoEjMKCG1lc3NhZ2VzGAEgAygLMiEuc3BpbGx3YXkuc2Vzc2lvbnMudjEuUGVlck1lc3NhZ2Ui/QUKC1BlZXJNZXNzYWdlEgwKBHZpZXcYASABKAwSDAoEY2FsbBgCIAEoARITCgtpc19ieV9vd25lchgDIAEoCBIqCgRwaW5nGAQgASgLMhouc3BpbGx3YXkuc2Vzc2lvbnMudjEuUGluZ0gAEioKBHBvbmcYBSABKAsyGi5zcGlsbHdheS5zZXNzaW9ucy52MS5Qb25nSAASMwoJaGVhcnRiZWF0GAYgASgLMh4uc3BpbGx3YXkuc2Vzc2lvbnMudjEuRWxlY3Rpb25IABIvCgV2b3RlcxgHIAEoCzIeLnNwaWxsd2F5LnNlc3Npb25zLnYxLkVsZWN0aW9uSAASMQoHcmVsZWFzZRgIIAEoCzIeLnNwaWxsd2F5LnNlc3Npb25zLnYxLkVsZWN0aW9uSAASMgoFd3JpdGUYCSABKAsyIS5zcGlsbHdheS5zZXNzaW9ucy52MS5Xcml0ZVJlY29yZEgAEjAKBHJlYWQYCiABKAsyIC5zcGlsbHdheS5zZXNzaW9ucy52MS5SZWFkUmVjb3JkSAASNQoGc2VhcmNoGAsgASgLMiMuc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2VhcmNoUmVjb3Jkc0gAEjEKBGNvcHkYDCABKAsyIS5zcGlsbHdheS5zZXNzaW9ucy52MS5Db3B5UmVjb3Jkc0gAEjAKB3dyaXR0ZW4YDSABKAsyHS5zcGlsbHdheS5zZXNzaW9ucy52MS5Xcml0dGVuSAASLAoFZm91bmQYDiABKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5Gb3VuZEgAEjIKCHNlYXJjaGVkGA8gASgLMh4uc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2VhcmNoZWRIABIuCgZjb3BpZWQYECABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5Db3BpZWRIABIwCghvdXRkYXRlZBgRIAEoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLlNpZ25hbEgAQgYKBGtpbmQiqAEKBFZpZXcSDgoGbnVtYmVyGAEgASgBEi0KB21lbWJlcnMYAiADKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5NZW1iZXISKgoEbmV4dBgDIAMoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLk1lbWJlchI1CgtnZW5lcmF0aW9ucxgEIAMoCzIgLnNwaWxsd2F5LnNlc3Npb25zLnYxLkdlbmVyYXRpb24iJwoGTWVtYmVyEg8KB25vZGVfaWQYASABKAkSDAoEem9uZRgCIAEoCSIxCgpHZW5lcmF0aW9uEg8KB25vZGVfaWQYASABKAkSEgoKZ2VuZXJhdGlvbhgCIAEoASIaCgRQaW5nEhIKCnNlbnRfYXRfbXMYASABKAEiTgoEUG9uZxISCgpzZW50X2F0X21zGAEgASgBEhAKCGVwb2NoX21zGAIgASgBEhQKDGdyb3d0aF9ieXRlcxgDIAEoARIKCgJhZBgEIAEoDCJ0CghFbGVjdGlvbhIsCgZzdGF0dXMYASABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5TdGF0dXMSDQoFcm91bmQYAiABKAESKwoGY2xhaW1zGAMgAygLMhsuc3BpbGx3YXkuc2Vzc2lvbnMudjEuQ2xhaW0iegoGU3RhdHVzEhQKDGhpZ2hlc3RfdGVybRgBIAEoARINCgVyZWFkeRgCIAEoDBILCgNmaXQYAyABKAwSDAoEZnJlZRgEIAEoDBILCgNsZWQYBSABKAwSDwoHZ3JhbnRlZBgGIAEoDBISCgpzdXBlcnNlZGVkGAcgASgMIicKBFRlcm0SEQoJcGFydGl0aW9uGAEgASgNEgwKBHRlcm0YAiABKAEiOQoFQ2xhaW0SEgoKcGFydGl0aW9ucxgBIAEoDBIMCgR0ZXJtGAIgASgBEg4KBmlzX3dvbhgDIAEoCCIkCgVFbnRyeRILCgNrZXkYASABKAkSDgoGcmVjb3JkGAIgASgMIjkKBkN1cnNvchIRCglwYXJ0aXRpb24YASABKA0SEgoFYWZ0ZXIYAiABKAlIAIgBAUIICgZfYWZ0ZXIiVQoLV3JpdGVSZWNvcmQSKgoFZW50cnkYASABKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5FbnRyeRIRCgR0ZXJtGAIgASgBSACIAQFCBwoFX3Rlcm0iJwoKUmVhZFJlY29yZBILCgNrZXkYASABKAkSDAoEdGVybRgCIAEoASJNCg1TZWFyY2hSZWNvcmRzEgsKA3RhZxgBIAEoCRIRCglwYXJ0aXRpb24YAiABKA0SEgoFYWZ0ZXIYAyABKAlIAIgBAUIICgZfYWZ0ZXIiaQoLQ29weVJlY29yZHMSKgoEZnJvbRgBIAEoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLkN1cnNvchIuCgdkaWdlc3RzGAIgASgLMh0uc3BpbGx3YXkuc2Vzc2lvbnMudjEuRGlnZXN0cyIrCgdEaWdlc3RzEg0KBWJ5dGVzGAEgASgMEhEKCWN1dG9mZl9tcxgCIAEoASIaCgdXcml0dGVuEg8KB2luX3N5bmMYASABKAgiOAoFRm91bmQSDwoHaW5fc3luYxgBIAEoCBITCgZyZWNvcmQYAiABKAxIAIgBAUIJCgdfcmVjb3JkIl4KCFNlYXJjaGVkEg8KB2luX3N5bmMYASABKAgSLAoHZW50cmllcxgCIAMoCzIbLnNwaWxsd2F5LnNlc3Npb25zLnYxLkVudHJ5EhMKC2lzX2NvbXBsZXRlGAMgASgIIrcBCgZDb3BpZWQSDwoHaW5fc3luYxgBIAEoCBIsCgdlbnRyaWVzGAIgAygLMhsuc3BpbGx3YXkuc2Vzc2lvbnMudjEuRW50cnkSKgoEbmV4dBgDIAEoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLkN1cnNvchIpCgV0ZXJtcxgEIAMoCzIaLnNwaWxsd2F5LnNlc3Npb25zLnYxLlRlcm0SFwoPbWF5X2xhY2tfd3JpdGVzGAUgASgIYgZwcm90bzM", [file_spillway_sessions_v1_channel]);
 
 /**
  * @generated from message spillway.sessions.v1.PeerBatch
@@ -325,6 +325,8 @@ export const ElectionSchema: GenMessage<Election> = /*@__PURE__*/
   messageDesc(file_spillway_sessions_v1_peers, 7);
 
 /**
+ * A set of partitions is a big-endian number, whose bit n stands for partition n.
+ *
  * @generated from message spillway.sessions.v1.Status
  */
 export type Status = Message<"spillway.sessions.v1.Status"> & {
@@ -334,9 +336,34 @@ export type Status = Message<"spillway.sessions.v1.Status"> & {
   highestTerm: number;
 
   /**
-   * @generated from field: bytes flags = 2;
+   * @generated from field: bytes ready = 2;
    */
-  flags: Uint8Array;
+  ready: Uint8Array;
+
+  /**
+   * @generated from field: bytes fit = 3;
+   */
+  fit: Uint8Array;
+
+  /**
+   * @generated from field: bytes free = 4;
+   */
+  free: Uint8Array;
+
+  /**
+   * @generated from field: bytes led = 5;
+   */
+  led: Uint8Array;
+
+  /**
+   * @generated from field: bytes granted = 6;
+   */
+  granted: Uint8Array;
+
+  /**
+   * @generated from field: bytes superseded = 7;
+   */
+  superseded: Uint8Array;
 };
 
 /**
@@ -347,13 +374,37 @@ export const StatusSchema: GenMessage<Status> = /*@__PURE__*/
   messageDesc(file_spillway_sessions_v1_peers, 8);
 
 /**
- * @generated from message spillway.sessions.v1.Claim
+ * @generated from message spillway.sessions.v1.Term
  */
-export type Claim = Message<"spillway.sessions.v1.Claim"> & {
+export type Term = Message<"spillway.sessions.v1.Term"> & {
   /**
    * @generated from field: uint32 partition = 1;
    */
   partition: number;
+
+  /**
+   * @generated from field: double term = 2;
+   */
+  term: number;
+};
+
+/**
+ * Describes the message spillway.sessions.v1.Term.
+ * Use `create(TermSchema)` to create a new message.
+ */
+export const TermSchema: GenMessage<Term> = /*@__PURE__*/
+  messageDesc(file_spillway_sessions_v1_peers, 9);
+
+/**
+ * @generated from message spillway.sessions.v1.Claim
+ */
+export type Claim = Message<"spillway.sessions.v1.Claim"> & {
+  /**
+   * A set as in `Status`. The sets of one message are disjoint, and none is empty.
+   *
+   * @generated from field: bytes partitions = 1;
+   */
+  partitions: Uint8Array;
 
   /**
    * @generated from field: double term = 2;
@@ -371,7 +422,7 @@ export type Claim = Message<"spillway.sessions.v1.Claim"> & {
  * Use `create(ClaimSchema)` to create a new message.
  */
 export const ClaimSchema: GenMessage<Claim> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_peers, 9);
+  messageDesc(file_spillway_sessions_v1_peers, 10);
 
 /**
  * @generated from message spillway.sessions.v1.Entry
@@ -393,7 +444,7 @@ export type Entry = Message<"spillway.sessions.v1.Entry"> & {
  * Use `create(EntrySchema)` to create a new message.
  */
 export const EntrySchema: GenMessage<Entry> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_peers, 10);
+  messageDesc(file_spillway_sessions_v1_peers, 11);
 
 /**
  * @generated from message spillway.sessions.v1.Cursor
@@ -415,7 +466,7 @@ export type Cursor = Message<"spillway.sessions.v1.Cursor"> & {
  * Use `create(CursorSchema)` to create a new message.
  */
 export const CursorSchema: GenMessage<Cursor> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_peers, 11);
+  messageDesc(file_spillway_sessions_v1_peers, 12);
 
 /**
  * @generated from message spillway.sessions.v1.WriteRecord
@@ -437,7 +488,7 @@ export type WriteRecord = Message<"spillway.sessions.v1.WriteRecord"> & {
  * Use `create(WriteRecordSchema)` to create a new message.
  */
 export const WriteRecordSchema: GenMessage<WriteRecord> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_peers, 12);
+  messageDesc(file_spillway_sessions_v1_peers, 13);
 
 /**
  * @generated from message spillway.sessions.v1.ReadRecord
@@ -459,7 +510,7 @@ export type ReadRecord = Message<"spillway.sessions.v1.ReadRecord"> & {
  * Use `create(ReadRecordSchema)` to create a new message.
  */
 export const ReadRecordSchema: GenMessage<ReadRecord> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_peers, 13);
+  messageDesc(file_spillway_sessions_v1_peers, 14);
 
 /**
  * @generated from message spillway.sessions.v1.SearchRecords
@@ -486,7 +537,7 @@ export type SearchRecords = Message<"spillway.sessions.v1.SearchRecords"> & {
  * Use `create(SearchRecordsSchema)` to create a new message.
  */
 export const SearchRecordsSchema: GenMessage<SearchRecords> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_peers, 14);
+  messageDesc(file_spillway_sessions_v1_peers, 15);
 
 /**
  * @generated from message spillway.sessions.v1.CopyRecords
@@ -508,7 +559,7 @@ export type CopyRecords = Message<"spillway.sessions.v1.CopyRecords"> & {
  * Use `create(CopyRecordsSchema)` to create a new message.
  */
 export const CopyRecordsSchema: GenMessage<CopyRecords> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_peers, 15);
+  messageDesc(file_spillway_sessions_v1_peers, 16);
 
 /**
  * @generated from message spillway.sessions.v1.Digests
@@ -530,7 +581,7 @@ export type Digests = Message<"spillway.sessions.v1.Digests"> & {
  * Use `create(DigestsSchema)` to create a new message.
  */
 export const DigestsSchema: GenMessage<Digests> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_peers, 16);
+  messageDesc(file_spillway_sessions_v1_peers, 17);
 
 /**
  * @generated from message spillway.sessions.v1.Written
@@ -547,7 +598,7 @@ export type Written = Message<"spillway.sessions.v1.Written"> & {
  * Use `create(WrittenSchema)` to create a new message.
  */
 export const WrittenSchema: GenMessage<Written> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_peers, 17);
+  messageDesc(file_spillway_sessions_v1_peers, 18);
 
 /**
  * @generated from message spillway.sessions.v1.Found
@@ -569,7 +620,7 @@ export type Found = Message<"spillway.sessions.v1.Found"> & {
  * Use `create(FoundSchema)` to create a new message.
  */
 export const FoundSchema: GenMessage<Found> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_peers, 18);
+  messageDesc(file_spillway_sessions_v1_peers, 19);
 
 /**
  * @generated from message spillway.sessions.v1.Searched
@@ -596,7 +647,7 @@ export type Searched = Message<"spillway.sessions.v1.Searched"> & {
  * Use `create(SearchedSchema)` to create a new message.
  */
 export const SearchedSchema: GenMessage<Searched> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_peers, 19);
+  messageDesc(file_spillway_sessions_v1_peers, 20);
 
 /**
  * @generated from message spillway.sessions.v1.Copied
@@ -618,11 +669,9 @@ export type Copied = Message<"spillway.sessions.v1.Copied"> & {
   next?: Cursor | undefined;
 
   /**
-   * `is_won` is not used.
-   *
-   * @generated from field: repeated spillway.sessions.v1.Claim terms = 4;
+   * @generated from field: repeated spillway.sessions.v1.Term terms = 4;
    */
-  terms: Claim[];
+  terms: Term[];
 
   /**
    * @generated from field: bool may_lack_writes = 5;
@@ -635,5 +684,5 @@ export type Copied = Message<"spillway.sessions.v1.Copied"> & {
  * Use `create(CopiedSchema)` to create a new message.
  */
 export const CopiedSchema: GenMessage<Copied> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_peers, 20);
+  messageDesc(file_spillway_sessions_v1_peers, 21);
 

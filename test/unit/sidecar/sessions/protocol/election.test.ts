@@ -1,6 +1,10 @@
 /** The safety of elections is shown by `test/sim/sessions`. These are the promises to operators. */
 import { expect, test } from "vitest";
-import type { Epoch } from "../../../../../sidecar/sessions/ring/index.ts";
+import {
+  type Epoch,
+  PartitionMap,
+  partitionSet,
+} from "../../../../../sidecar/sessions/ring/index.ts";
 import {
   Election,
   type ElectionEffect,
@@ -21,8 +25,10 @@ function startPods(...names: string[]) {
         get epoch() {
           return state.epoch;
         },
-        isInSync: () => true,
-        termOf: (partition: number) => terms.get(partition) ?? 0,
+        synced: partitionSet(partitions),
+        get terms() {
+          return new PartitionMap(terms);
+        },
         raiseTerm: (partition: number, term: number) => void terms.set(partition, term),
       };
       const emit = (effect: ElectionEffect) => void effects.push([self, effect]);

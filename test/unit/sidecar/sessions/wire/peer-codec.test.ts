@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { digestBytes } from "../../../../../sidecar/sessions/ring/index.ts";
+import { digestBytes, partitionSet } from "../../../../../sidecar/sessions/ring/index.ts";
 import {
   decodePeerMessages,
   encodePeerMessages,
@@ -38,8 +38,13 @@ const session = record({
 });
 const entry = fc.tuple(key, session);
 const cursor = record({ partition, after: optional(key) });
-const status = record({ highestTerm: number, flags: fc.uint8Array({ maxLength: 1_024 }) });
-const claims = fc.array(record({ partition, term: number, isWon: flag }));
+const set = fc.bigInt({ min: 0n, max: 2n ** 1_024n - 1n });
+const sets = { ready: set, fit: set, free: set, led: set, granted: set, superseded: set };
+const status = record({ highestTerm: number, ...sets });
+const claims = fc.uniqueArray(
+  record({ partitions: partition.map((it) => partitionSet([it])), term: number, isWon: flag }),
+  { selector: ({ partitions }) => partitions },
+);
 const digests = record({
   cutoffMs: number,
   bytes: is(0, digestBytes).map((it) => new Uint8Array(it).fill(7)),
@@ -121,4 +126,19 @@ test("an epoch with so many members that its ring would stall the pod is refused
     return decodePeerMessages(encoded) !== undefined;
   };
   expect([9, 1_000].map(isRead)).toEqual([true, false]);
+});
+
+test("a heartbeat that claims a partition twice, or one that does not exist, is refused", () => {
+  fc.assert(
+    fc.property(view, status, (view, status) => {
+      const isRead = (claimed: readonly bigint[]): boolean => {
+        const claims = claimed.map((partitions, term) => ({ partitions, term, isWon: true }));
+        const message = { type: "heartbeat", round: 1, status, claims } as const;
+        const heartbeat = { type: "election", view, message } as WireMessage;
+        return decodePeerMessages(encodePeerMessages([heartbeat])) !== undefined;
+      };
+      const cases = [[0b01n, 0b10n], [0b11n, 0b10n], [0n], [partitionSet([1_024])]];
+      expect(cases.map(isRead)).toEqual([true, false, false, false]);
+    }),
+  );
 });
