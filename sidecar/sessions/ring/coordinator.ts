@@ -106,7 +106,10 @@ export class Coordinator {
       case "view":
         this.#membership = new Membership(input.view.epoch);
         this.#membership.learn(input.view);
-        return [];
+        // Owners that have left the ring may never respond, not even to say so.
+        return [...this.#calls]
+          .filter(([, { view }]) => view.epoch.number < this.epoch.number)
+          .flatMap(([number, call]) => this.#restart(number, call, nowMs));
       case "write":
       case "read":
       case "search": {
@@ -152,6 +155,12 @@ export class Coordinator {
     return requestsOf(this.#lastRequest, call);
   }
 
+  #restart(number: number, call: Call, nowMs: number): readonly CoordinatorEffect[] {
+    this.#calls.delete(number);
+    // An owner that keeps sending newer views must not delay the caller forever.
+    return nowMs >= call.deadlineMs ? done(call, { type: "unknown" }) : this.#begin(call, nowMs);
+  }
+
   #onResponse(from: NodeId, response: RingResponse, nowMs: number): readonly CoordinatorEffect[] {
     if (response.type === "outdated") this.#membership.learn(response.view);
     const call = this.#calls.get(response.call);
@@ -159,10 +168,7 @@ export class Coordinator {
     if (response.type === "outdated") {
       // Ignore an owner that rejects the newest view.
       if (!this.#membership.isNewerThan(call.view)) return [];
-      this.#calls.delete(response.call);
-      // An owner that keeps sending newer views must not delay the caller forever.
-      if (nowMs >= call.deadlineMs) return done(call, { type: "unknown" });
-      return this.#begin(call, nowMs);
+      return this.#restart(response.call, call, nowMs);
     }
     call.responses.set(from, response);
     const outcome = outcomeOf(call);

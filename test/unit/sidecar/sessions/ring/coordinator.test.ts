@@ -61,6 +61,19 @@ test("a newer epoch in a response is adopted, and the request is resent to the n
   expect(coordinator.handle({ type: "response", from: "b", response: late }, 2)).toEqual([]);
 });
 
+test("a write in flight succeeds although a majority of its owners leaves without responding", () => {
+  const coordinator = coordinatorOf({ number: 1, members, next });
+  const first = coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0);
+  const view = { epoch: { number: 2, members: next }, generations: new Map() };
+  const effects = asked([...first, ...coordinator.handle({ type: "view", view }, 1)])
+    .filter(([to]) => next.some(({ nodeId }) => nodeId === to))
+    .flatMap(([from, { call }]) => {
+      const response = { type: "written", call, inSync: true } as const;
+      return coordinator.handle({ type: "response", from, response }, 2);
+    });
+  expect(outcomes(effects)).toEqual([[7, "written"]]);
+});
+
 test("a read during a change of owners also needs a quorum of the next owners", () => {
   const coordinator = coordinatorOf({ number: 1, members, next });
   const sent = asked(coordinator.handle({ type: "read", call: 1, key: "session", term: 1 }, 0));
