@@ -102,6 +102,7 @@ function countsOf(recordings: readonly Recording[]) {
     "unknown outcomes": all.length - ended.length,
     "cache hits": all.filter(({ hitAt }) => hitAt !== undefined).length,
     "calls during faults": duringFaults.length,
+    "idle starts": recordings.filter(({ idleMs }) => idleMs > 0).length,
   };
 }
 

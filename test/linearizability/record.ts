@@ -29,6 +29,8 @@ export interface Recording {
   /** Time 0 of the history, to find it in the log. */
   readonly startedAtEpochMs: number;
   readonly durationMs: number;
+  /** For how long the tier was idle before the faults. */
+  readonly idleMs: number;
   /** By their start. */
   readonly operations: readonly RecordedOperation[];
   readonly faults: readonly RecordedFault[];
@@ -37,6 +39,8 @@ export interface Recording {
 }
 
 const keysOfHistory = 5;
+/** These histories first cache their keys, and then leave the tier alone until it rests. */
+const idle = { everySeeds: 25, durationMs: 60_000 } as const;
 
 class ProgramProcess implements Program {
   readonly #sidecars: string;
@@ -115,18 +119,28 @@ export class HistoryRecorder {
     const faults: RecordedFault[] = [];
     const failures: string[] = [];
     const noteFailure = (error: unknown): void => void failures.push(errorMessage(error));
-    try {
-      for (const [client, program] of this.#programs) {
-        writeFileSync(fileOf(client), "");
-        const keyOnlyRead = keys[this.#tier.fronts.indexOf(client)];
-        const file = fileOf(client);
+    const begin = (suffix: string): void => {
+      for (const [front, program] of this.#programs) {
+        const keyOnlyRead = keys[this.#tier.fronts.indexOf(front)];
+        const [client, file] = [front + suffix, fileOf(front)];
         program.begin({ client, keys, keyOnlyRead, seed: random.fork().seed, file, originMs });
       }
+    };
+    const finish = () => Promise.all([...this.#programs.values()].map((it) => it.finish()));
+    const idleMs = seed % idle.everySeeds === 0 ? idle.durationMs : 0;
+    try {
+      for (const front of this.#tier.fronts) writeFileSync(fileOf(front), "");
+      if (idleMs > 0) {
+        begin(" before");
+        await finish();
+        await delay(idleMs);
+      }
+      begin("");
       const inject = async (fault: PlannedFault) =>
         faults.push(await this.#inject(fault, originMs));
       await Promise.all(planned.map((fault) => inject(fault).catch(noteFailure)));
       await this.#tier.ready();
-      await Promise.all([...this.#programs.values()].map((program) => program.finish()));
+      await finish();
     } catch (error) {
       noteFailure(error);
     }
@@ -134,6 +148,7 @@ export class HistoryRecorder {
       seed,
       startedAtEpochMs,
       durationMs: machineNowMs() - originMs,
+      idleMs,
       operations: readOperations(this.#tier.fronts.map(fileOf)),
       faults: faults.toSorted((one, other) => one.startMs - other.startMs),
       failures: [...this.#tier.crashes, ...failures],

@@ -43,6 +43,8 @@ export interface FrontOptions extends Pick<Participants, "epoch" | "nodes"> {
   readonly relays: readonly string[];
   /** The largest session of the tier. */
   readonly entrySizeBytes: number;
+  /** After a failed call, an entry may be used whose lease ended at most this long ago. */
+  readonly maxStalenessMs: number;
 }
 
 /** The dependencies of a front. */
@@ -79,6 +81,8 @@ interface Caller {
 const window = { calls: 1_024, bytes: 4_194_304 } as const;
 /** A timer that is this late shows that the process did not run. */
 const lateMs = 100;
+/** A front rests after a whole period of this length without a hit or a call. */
+const restMs = 5_000;
 
 /** The connection of one sidecar to the relief pods of one tier. */
 export class FrontHost {
@@ -101,6 +105,9 @@ export class FrontHost {
   #members: readonly string[] = [];
   #clearedTable: SharedTable | undefined;
   #lastCall = 0;
+  /** The number of hits and calls at the start of the current period. */
+  #uses = { count: 0, atMs: -Infinity };
+  #mayRest = false;
   #isFlushDue = false;
   #isCatchingUp = false;
   #isClosed = false;
@@ -129,7 +136,9 @@ export class FrontHost {
     this.configure(options);
   }
 
-  configure({ epoch, nodes, relays, entrySizeBytes }: FrontOptions): void {
+  configure({ epoch, nodes, relays, entrySizeBytes, maxStalenessMs }: FrontOptions): void {
+    // Staleness counts from the end of a lease, so an outage must find the leases running.
+    this.#mayRest = maxStalenessMs === 0;
     const calls = Math.min(window.calls, Math.ceil(window.bytes / entrySizeBytes));
     this.#handle({ type: "window", calls });
     this.#handle({ type: "epoch", epoch });
@@ -280,6 +289,11 @@ export class FrontHost {
   }
 
   #advance(nowMs: number): void {
+    if (this.#mayRest && nowMs - this.#uses.atMs >= restMs) {
+      const count = (this.#table?.counts.hit ?? 0) + this.#lastCall;
+      if (count === this.#uses.count) this.#handle({ type: "rest" });
+      this.#uses = { count, atMs: nowMs };
+    }
     // After a pause of this process, responses wait in the sockets. One more tick reads them.
     this.#isCatchingUp = !this.#isCatchingUp && nowMs - this.#router.nextDeadlineMs() > lateMs;
     if (!this.#isCatchingUp) this.#carryOut(this.#router.advance(nowMs));

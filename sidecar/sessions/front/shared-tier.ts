@@ -43,8 +43,6 @@ import { tagBytes } from "../wire/wire.ts";
 export interface SharedTierOptions extends FrontOptions {
   /** The seed of the tables' hash, the same in every pod: 16 hex digits. */
   readonly hashSeed: string;
-  /** After a failed call, an entry may be used whose lease ended at most this long ago. */
-  readonly maxStalenessMs: number;
   /** The URL of another system that may have sessions, if there is one. */
   readonly gatewayUrl: string | undefined;
   /** With it, records store the prefixes of their keys, and can be searched. It never changes. */

@@ -12,6 +12,9 @@
  * A primary does not invalidate the front that writes. That front drops its entry before it sends
  * the write, and caches only the response to its last request for a key.
  *
+ * A front that *rests* lets its leases lapse. That only hides its entries, and it still confirms
+ * invalidations. The next read is a miss, whose response shows all entries of that pod again.
+ *
  * A response may limit the time for which its entry is used. The front drops such an entry before
  * it renews the lease beyond that time, so programs need not know the limit.
  */
@@ -71,6 +74,8 @@ export type RouterInput =
   | { readonly type: "message"; readonly pod: NodeId; readonly message: ReliefMessage }
   /** Whether the front wants the events of the tier (events.ts). At first it does not. */
   | { readonly type: "subscribe" | "unsubscribe" }
+  /** No program has used the cache lately. */
+  | { readonly type: "rest" }
   /** The last input. */
   | { readonly type: "stop" };
 
@@ -130,6 +135,7 @@ interface Channel {
   isLeaving: boolean;
   /** It gets no more calls, and is replaced when those in flight have ended. */
   isRerouting: boolean;
+  /** Whether it has cached an entry since the last `rest`. */
   hasCached: boolean;
   isSubscribed: boolean;
   /** The keys of the entries that have a time limit, by that time. */
@@ -233,6 +239,9 @@ export class Router {
       case "unsubscribe":
         this.#subscription = input.type === "subscribe" ? new Subscription(nowMs) : undefined;
         for (const channel of this.#channels.values()) this.#sendSubscription(channel);
+        break;
+      case "rest":
+        for (const channel of this.#channels.values()) channel.hasCached = false;
         break;
       case "stop":
         this.#stop();

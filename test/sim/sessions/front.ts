@@ -74,6 +74,15 @@ export class Front {
     this.kill();
   }
 
+  /** A real front rests only when it is idle, but nothing may depend on that. */
+  restAtRandom(): void {
+    const { world, random } = this.#simulation;
+    world.after(1_000 * random.next(), () => {
+      if (!this.process.isPaused) this.handle({ type: "rest" });
+      this.restAtRandom();
+    });
+  }
+
   /** A program's read of shared memory, which needs no sidecar. */
   readCache(key: string): CacheEntry | undefined {
     const entry = this.#entries.get(key);

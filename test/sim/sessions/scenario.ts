@@ -11,6 +11,7 @@
  * place of the single fault `membersChanged`. In those that end in 6,000 to 6,999, programs send
  * the operations of the Redis listener. Two seeds in 20 cut the power of one, two or all members
  * (power-cuts.ts): those with the remainder 16 on a calm network, and those with 11 in a storm.
+ * Fronts rest at random moments in the seeds that end in 250 to 499, or in 750 to 999.
  *
  * Checkers:
  * - `linearizable`: the history of all programs, with cache hits, expiry, touches and tags.
@@ -212,6 +213,7 @@ class Run {
     // A Valkey may lose a reservation, or the tombstone that has replaced it.
     if (hasLimits(this.#seed) && !server) raceReservations(this.#simulation, this.#fronts);
     for (const [index, front] of this.#fronts.entries()) {
+      if (this.#kind % 500 >= 250) front.restAtRandom();
       // A front that never writes keeps its entries for long.
       const writeShare = index === 0 && random.chance(0.5) ? 0 : random.pick([0.05, 0.5]);
       const all = [

@@ -31,7 +31,7 @@ const found = {
 
 function optionsOf(number: number, pod: string, entrySizeBytes = 256) {
   const epoch = { number, members: [{ nodeId: pod }] };
-  return { epoch, nodes: new Map([[pod, pod]]), relays: [], entrySizeBytes };
+  return { epoch, nodes: new Map([[pod, pod]]), relays: [], entrySizeBytes, maxStalenessMs: 0 };
 }
 
 /** A front whose one relief pod the test plays. */
@@ -78,7 +78,18 @@ async function front(entrySizeBytes?: number) {
     expect(table.getCached("ann")).toEqual(value);
   };
   const lose = () => owners.at(-1)?.onLost(owners.length, false);
-  return { time, table, host, start, deliver, send, respond, lose, cacheAnn, events };
+  /** Lets time pass with a relief pod that responds. @returns the number of requests. */
+  const serve = async (durationMs: number, meanwhile?: () => void) => {
+    let count = 0;
+    for (let passedMs = 0; passedMs < durationMs; passedMs += 100) {
+      await time.elapse(100);
+      count += received.length;
+      await respond();
+      meanwhile?.();
+    }
+    return count;
+  };
+  return { serve, time, table, host, start, deliver, send, respond, lose, cacheAnn, events };
 }
 
 test("a front removes a cache entry before it confirms the invalidation", async () => {
@@ -146,4 +157,29 @@ test("a malformed message closes the channel, and none of its batch has an effec
   const valid = encodeReliefMessages([{ type: "invalidate", keys: [keyOf("ann")] }]);
   deliver(Buffer.concat([valid, Buffer.of(255)]));
   expect([events, table.getCached("ann")]).toEqual([["refuse"], value]);
+});
+
+test("a front whose cache nobody reads sends nothing, and one miss shows its entries again", async () => {
+  const { table, host, serve, respond, cacheAnn } = await front();
+  await cacheAnn();
+  await serve(11_000);
+  expect([await serve(30_000), table.getCached("ann")]).toEqual([0, undefined]);
+  void host.call({ type: "read", key: keyOf("bea") }, "bea");
+  await respond();
+  await serve(3_000);
+  expect(table.getCached("ann")).toEqual(value);
+});
+
+test("hits alone keep the leases of a front running", async () => {
+  const { table, serve, cacheAnn } = await front();
+  await cacheAnn();
+  await serve(30_000, () => expect(table.getCached("ann")).toEqual(value));
+});
+
+test("an idle front of a tier with maxStaleness keeps its leases", async () => {
+  const { table, host, serve, cacheAnn } = await front();
+  host.configure({ ...optionsOf(1, "relief"), maxStalenessMs: 5_000 });
+  await cacheAnn();
+  await serve(30_000);
+  expect(table.getCached("ann")).toEqual(value);
 });
