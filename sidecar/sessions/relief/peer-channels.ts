@@ -6,7 +6,8 @@
  * request. It can therefore never reach a later process, whose requests have the same numbers.
  *
  * Pongs carry the facts that the engine does not know: the other pod's wall clock, the free space
- * in its store, and the record layouts that it can read.
+ * in its store, and the record layouts that it can read. A ping travels with every second
+ * heartbeat, so it wakes no process.
  */
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { ChannelId, ChannelHandler } from "../../peers/channels.ts";
@@ -82,7 +83,10 @@ export class PeerChannels {
     }
     for (const member of members) {
       if (this.#peers.has(member)) continue;
-      const election = this.#open(member, () => this.#ping(election));
+      const election = this.#open(
+        member,
+        () => void election.send(encodePeerMessages([this.#ping()])),
+      );
       this.#peers.set(member, { election, records: this.#open(member, () => undefined) });
     }
   }
@@ -112,23 +116,23 @@ export class PeerChannels {
     const isResponse = isElection ? message.message.type === "votes" : message.type === "response";
     const peer = this.#peers.get(to);
     const channel = isResponse ? requestChannel : peer?.[isElection ? "election" : "records"];
-    if (channel !== undefined) this.#outbox.add(channel, message);
+    if (channel === undefined) return;
+    this.#outbox.add(channel, message);
+    if (isElection && message.message.type === "heartbeat" && message.message.round % 2 === 0) {
+      this.#outbox.add(channel, this.#ping());
+    }
   }
 
   flush(): void {
     this.#outbox.flush();
   }
 
-  pingAll(): void {
-    for (const { election } of this.#peers.values()) this.#ping(election);
-  }
-
   close(): void {
     this.setMembers(new Set());
   }
 
-  #ping(channel: PeerChannel): void {
-    channel.send(encodePeerMessages([{ type: "ping", sentAtMs: this.#components.clock.nowMs() }]));
+  #ping(): WireMessage {
+    return { type: "ping", sentAtMs: this.#components.clock.nowMs() };
   }
 
   #open(member: NodeId, opened: () => void): ReconnectingChannel {

@@ -86,14 +86,15 @@ const maxHeldKeys = 200_000;
 const inFlight = { calls: 256, bytes: 4 * 1_048_576 } as const;
 /** A batch's messages wait for its commit, so a long batch would leave the other pods idle. */
 const maxInputs = 256;
-/** The period of pings, and of the sweep for expired records. */
-const periodMs = 500;
+/** The period of the sweep for expired records, and of the check for drained relays. */
+const periodMs = 1_000;
 /** The period of checkpoints. A power cut loses this much, and what the disk takes for a flush. */
 const checkpointMs = 1_000;
 /**
- * Each sweep scans `count` records. While it finds expired ones, the next follows after `soonMs`.
+ * Each sweep scans `count` records. While it finds expired ones, the next follows after `soonMs`,
+ * and while it may find some, after `passMs`.
  */
-const sweep = { count: 500, soonMs: 25 } as const;
+const sweep = { count: 500, soonMs: 25, passMs: 500 } as const;
 
 /** The running engine of one tier. */
 export class ReliefHost {
@@ -169,13 +170,13 @@ export class ReliefHost {
     });
     this.#pump = this.#newPump();
     this.#scanner = this.#newScanner();
-    this.#repeat("ping", () => this.#ping());
-    // The first sweep runs before any digest is sent, so that no expired records are copied.
-    this.#repeat("sweep", () => this.#sweep());
     this.#repeat("checkpoint", () => {
+      this.#observeSelf();
       file.checkpoint();
       return checkpointMs;
     });
+    // The first sweep runs before any digest is sent, so that no expired records are copied.
+    this.#repeat("sweep", () => this.#sweep());
     this.configure(tier);
   }
 
@@ -398,7 +399,7 @@ export class ReliefHost {
       arguments: participants.fronts,
       accept: (channel) => this.#acceptFront(channel, true),
     });
-    return periodMs;
+    return this.#relays.size > participants.relays.length ? periodMs : Infinity;
   }
 
   #acceptFront(channel: ChannelId, isRelayed: boolean): ChannelHandler {
@@ -440,12 +441,10 @@ export class ReliefHost {
     return { epochMs, growthBytes: this.#options.file.growthBytes, ad: this.#layouts.ad };
   }
 
-  #ping(): number {
+  #observeSelf(): void {
     const sentAtMs = this.#components.clock.nowMs();
     this.#onPong(this.#options.self, { type: "pong", sentAtMs, ...this.#ownState() });
     this.#agreedClock.retainOnly(membersOf(this.#engine.epoch));
-    this.#peers.pingAll();
-    return periodMs;
   }
 
   #onPong(from: NodeId, pong: Pong): void {
@@ -483,18 +482,22 @@ export class ReliefHost {
     try {
       // With a wrong clock, live records could be deleted as expired.
       const count = this.#knowsTime ? sweep.count : 0;
-      const expired = file.purgeExpired(count, this.#agreedClock.nowEpochMs());
+      const nowEpochMs = this.#agreedClock.nowEpochMs();
+      const expired = file.purgeExpired(count, nowEpochMs);
       owner.purgeDisowned(sweep.count);
-      return expired > 0 || owner.hasDisowned ? sweep.soonMs : periodMs;
+      if (expired > 0 || owner.hasDisowned) return sweep.soonMs;
+      return file.mayHaveExpired(nowEpochMs) ? sweep.passMs : periodMs;
     } catch (error) {
       this.#components.logger.error({ err: error, tier: tier.name }, "cannot delete old records");
-      return 2 * periodMs;
+      return periodMs;
     }
   }
 
-  /** Runs a task now, and again after each pause that it returns. */
+  /** Runs a task now, and again after each pause that it returns, until that is Infinity. */
   #repeat(name: string, task: () => number): void {
-    const cancel = this.#components.timers.after(task(), () => this.#repeat(name, task));
+    const pauseMs = task();
+    if (pauseMs === Infinity) return;
+    const cancel = this.#components.timers.after(pauseMs, () => this.#repeat(name, task));
     this.#cancelTimers.set(name, cancel);
   }
 }

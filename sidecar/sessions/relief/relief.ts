@@ -27,7 +27,7 @@ export interface ReliefComponents extends ReliefHostComponents {
 }
 
 /** The period of the health check. */
-const checkMs = 250;
+const checkMs = { healthy: 1_000, unhealthy: 250 } as const;
 /** The delay of a restart after a failure. */
 const restartMs = 1_000;
 /** A loss of writes is reported for this long. */
@@ -172,7 +172,8 @@ export class Relief {
       this.#lossAtMs = lossAtMs;
     }
     health.set(`relief ${name}`, problem && `SessionTier ${name}: ${problem}`);
-    this.#cancelCheck = timers.after(checkMs, () => this.#check());
+    const pauseMs = problem === undefined ? checkMs.healthy : checkMs.unhealthy;
+    this.#cancelCheck = timers.after(pauseMs, () => this.#check());
   }
 
   get #hasLostWrites(): boolean {

@@ -23,6 +23,7 @@ import {
   type RecordStore,
   type SessionRecord,
   type StateStore,
+  sweepDueMs,
   type TermStore,
 } from "./records/index.ts";
 import { distrustState, SavedState } from "./saved-state.ts";
@@ -94,6 +95,8 @@ export class RecordFile<State> implements RecordStore {
   #purgedBeforeMs = 0;
   /** Where `purgeExpired` continues. */
   #purgeCursor: Buffer = emptyValue;
+  /** The earliest `sweepDueMs` of the records scanned or written in this pass, and in the last. */
+  #dueMs = { thisPass: Infinity, lastPass: -Infinity };
 
   /**
    * @param file Is created if it is missing. Its folder must exist.
@@ -210,6 +213,7 @@ export class RecordFile<State> implements RecordStore {
     // LMDB merges pages only after a deletion. Without one, a tombstone would free nothing.
     if (record === undefined || 2 * value.length < valueBytes) this.#records.removeSync(dbKey);
     if (record === undefined) return;
+    this.#dueMs.thisPass = Math.min(this.#dueMs.thisPass, sweepDueMs(record));
     const isInline = chunked === emptyValue;
     const bytes = encodeRecord(isInline ? record : { ...record, value: emptyValue }, this.layout);
     this.#records.putSync(dbKey, isInline ? bytes : chunkedEntry(bytes, value.length));
@@ -352,13 +356,27 @@ export class RecordFile<State> implements RecordStore {
     };
   }
 
+  /** Whether a scan could find anything to free. */
+  mayHaveExpired(nowEpochMs: number): boolean {
+    return nowEpochMs > Math.min(this.#dueMs.thisPass, this.#dueMs.lastPass);
+  }
+
   /**
-   * Scans the next `count` records, and frees what `afterSweep` says, and damaged ones.
+   * Scans the next `count` records if `mayHaveExpired`, and frees what `afterSweep` says, and
+   * damaged ones.
    * @returns How many it changed.
    */
   purgeExpired(count: number, nowEpochMs: number): number {
     this.#flush();
     this.#purgedBeforeMs = nowEpochMs;
+    const isDue = count > 0 && this.mayHaveExpired(nowEpochMs);
+    const changes = isDue ? this.#scan(count, nowEpochMs) : [];
+    this.#free(changes);
+    this.#measure();
+    return changes.length;
+  }
+
+  #scan(count: number, nowEpochMs: number): readonly Change[] {
     const changes: Change[] = [];
     let next: Buffer = emptyValue;
     const range = this.#records.getRange({ start: this.#purgeCursor, limit: count });
@@ -370,12 +388,13 @@ export class RecordFile<State> implements RecordStore {
         const { indexed, valueBytes } = storedOf(record);
         changes.push([keyOf(key), swept, { indexed, valueBytes: valueBytes + chunkedBytes }]);
       }
+      // A record that is due counts too, because a full volume may keep it from being freed.
+      this.#dueMs.thisPass = Math.min(this.#dueMs.thisPass, record ? sweepDueMs(record) : 0);
       next = justAfter(key);
     }
     this.#purgeCursor = next;
-    this.#free(changes);
-    this.#measure();
-    return changes.length;
+    if (next === emptyValue) this.#dueMs = { thisPass: Infinity, lastPass: this.#dueMs.thisPass };
+    return changes;
   }
 
   /** Writes that were not committed are lost. */

@@ -44,6 +44,8 @@ export class Transactions {
   #lastBytes = 0;
   /** The cost that may be spent before the space is measured again. */
   #budgetBytes = 0;
+  /** The size of all tables, cached until the next transaction. */
+  #usedBytes: number | undefined;
 
   /** @param isOnDisk Whether to take checkpoints. @throws LMDB's and the file system's errors. */
   constructor(file: string, isOnDisk = statfsSync(dirname(file)).type !== tmpfsType) {
@@ -73,6 +75,7 @@ export class Transactions {
   openTable(name: string): Table {
     const table: Table = this.#root.openDB({ name, ...binary });
     this.#tables.push(table);
+    this.#usedBytes = undefined;
     return table;
   }
 
@@ -110,7 +113,8 @@ export class Transactions {
   measure(): Space {
     const { bavail, bsize } = statfsSync(dirname(this.#file));
     const bytes = statSync(this.#file).size + bavail * bsize;
-    const freeBytes = this.#tables.reduce((left, it) => left - usedBytesOf(it), bytes);
+    this.#usedBytes ??= this.#tables.reduce((sum, it) => sum + usedBytesOf(it), 0);
+    const freeBytes = bytes - this.#usedBytes;
     // The margin is for LMDB's own pages, and for the transaction of `#reclaim`.
     this.#budgetBytes = Math.min(freeBytes - 4 * transactionBytes, held.maxBytes) - this.#heldBytes;
     return { bytes, freeBytes };
@@ -138,6 +142,7 @@ export class Transactions {
   }
 
   #run(costBytes: number, change: () => void): void {
+    this.#usedBytes = undefined;
     this.#root.transactionSync(change);
     // The first transaction must move the position too.
     this.#earlierBytes += this.#lastBytes || 1;

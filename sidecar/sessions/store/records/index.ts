@@ -7,6 +7,7 @@ export { keyHash } from "./key-hash.ts";
 export { hashLatin1, partitionCount, partitionOf } from "./partitions.ts";
 export {
   afterSweep,
+  sweepDueMs,
   compareRecords,
   type Entry,
   latestExpiryMs,

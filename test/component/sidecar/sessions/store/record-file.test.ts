@@ -237,6 +237,19 @@ test("records and terms survive a restart, and records are purged 5 minutes afte
 const version = { low: 1, high: 1 };
 const session = { firstVersion: version, version, expiresAtMs: 1e6, hardExpiresAtMs: 1e9 };
 
+test("the sweep rests until a record can have expired, also one that is written later", () => {
+  const file = openFile(temporaryFolder());
+  const sweep = (nowEpochMs: number): boolean => {
+    for (let step = 0; step < 9; step += 1) file.purgeExpired(1, nowEpochMs);
+    return file.mayHaveExpired(nowEpochMs);
+  };
+  file.put(["ann", session], undefined);
+  expect(sweep(0)).toBe(false);
+  file.put(["bea", { ...session, expiresAtMs: 1 }], undefined);
+  expect([sweep(400_000), file.stats.entries]).toEqual([false, 1]);
+  expect([sweep(2e6), file.stats.entries]).toEqual([false, 0]);
+});
+
 test("a record of an unknown layout stops the store, and is not deleted", async () => {
   const folder = temporaryFolder();
   const first = new RecordFile(join(folder, "x.mdb"));
