@@ -60,6 +60,8 @@ import { isMajority } from "./owners.ts";
 interface Source {
   /** Where the next page starts. */
   cursor: Cursor;
+  /** For how many partitions the next request has digests, at most. */
+  span: number;
   /** The number of the request in flight, or 0. */
   call: number;
   sentAtMs: number;
@@ -80,6 +82,8 @@ export interface AntiEntropyRequest {
   readonly to: NodeId;
   readonly call: number;
   readonly from: Cursor;
+  /** The page is unlikely to cover more partitions, so their digests would be wasted. */
+  readonly span: number;
 }
 
 /**
@@ -225,6 +229,7 @@ export class AntiEntropy {
   #addSource(nodeId: NodeId, isNeeded: boolean, nowMs: number): void {
     this.#sources.set(nodeId, {
       cursor: start,
+      span: partitionCount,
       call: 0,
       sentAtMs: nowMs,
       dueMs: isNeeded || !this.#hasCopiedFromAll ? nowMs : nowMs + repairPeriodMs,
@@ -258,9 +263,11 @@ export class AntiEntropy {
     source.inSync &&= response.inSync;
     Object.assign(source, { call: 0, timeoutMs: retryMs });
     if (response.next !== undefined) {
+      source.span = Math.max(1, 2 * (response.next.partition - source.cursor.partition));
       source.cursor = response.next;
-      // On average, this leaves less than one page in flight for all sources together.
-      const pauseMs = Math.min((nowMs - source.sentAtMs) * this.#sources.size, throttle.maxMs);
+      // On average, this leaves at most one page in flight for all sources together.
+      const others = Math.max(1, this.#sources.size - 1);
+      const pauseMs = Math.min((nowMs - source.sentAtMs) * others, throttle.maxMs);
       source.dueMs = nowMs + Math.max(pauseMs, this.isDone ? throttle.minRepairMs : 0);
       return;
     }
@@ -273,6 +280,7 @@ export class AntiEntropy {
     const again = !source.inSync && this.#lacks((current) => !current.includes(this.#self));
     Object.assign(source, {
       cursor: start,
+      span: partitionCount,
       inSync: true,
       dueMs: nowMs + (again ? retryMs : repairPeriodMs),
     });
@@ -288,7 +296,7 @@ export class AntiEntropy {
     }
     source.sentAtMs = nowMs;
     source.dueMs = nowMs + source.timeoutMs;
-    return { to, call: source.call, from: source.cursor };
+    return { to, call: source.call, from: source.cursor, span: source.span };
   }
 
   /** Marks the partitions as in sync for which enough passes are complete. */

@@ -6,7 +6,7 @@
  * the order of records does not matter, and a few differences transfer only a few buckets. Values
  * are not hashed, because records with the same term, version and expiry have the same value.
  */
-import { type Entry, keyHash, latestExpiryMs } from "../store/records/index.ts";
+import { type Entry, latestExpiryMs, mix32 } from "../store/records/index.ts";
 
 const bucketCount = 32;
 const bucketBytes = 8;
@@ -28,7 +28,9 @@ export interface Digests {
   readonly cutoffMs: number;
 }
 
-const headBytes = 32;
+/** Shows the bits of a record's expiry and term. */
+const doubles = new Float64Array(2);
+const doubleWords = new Int32Array(doubles.buffer);
 
 /**
  * Limits the work for one digest, because a pod could choose keys that all fall into one partition.
@@ -49,30 +51,31 @@ export function isUnwanted(digest: Uint8Array): boolean {
 /** The digest of a partition's entries, in any order. Undefined if there are too many. */
 export function digestOf(entries: Iterable<Entry>, cutoffMs: number): Uint8Array | undefined {
   let digest: DataView | undefined;
-  let view = new DataView(new ArrayBuffer(0));
-  let bytes = new Uint8Array(0);
   let remainingBytes = workLimit.bytes;
-  for (const [key, record] of entries) {
-    const { term = 0, firstVersion, version, expiresAtMs, value } = record;
-    remainingBytes -= workLimit.perEntry + (value?.length ?? 0);
+  for (const entry of entries) {
+    const [key, record] = entry;
+    remainingBytes -= workLimit.perEntry + (record.value?.length ?? 0);
     if (remainingBytes < 0) return undefined;
     digest ??= new DataView(new ArrayBuffer(digestBytes));
     if (latestExpiryMs(record) <= cutoffMs) continue;
-    if (bytes.length !== headBytes + key.length) {
-      bytes = new Uint8Array(headBytes + key.length);
-      view = new DataView(bytes.buffer);
-    }
-    const words = [firstVersion.low, firstVersion.high, version.low, version.high];
-    for (const [index, word] of words.entries()) view.setInt32(4 * index, word);
-    view.setFloat64(16, expiresAtMs);
-    view.setFloat64(24, term);
-    for (let at = 0; at < key.length; at += 1) bytes[headBytes + at] = key.charCodeAt(at);
-    const { high, low } = keyHash(bytes);
     const at = bucketBytes * bucketOf(key);
-    digest.setUint32(at, digest.getUint32(at) ^ high);
-    digest.setUint32(at + 4, digest.getUint32(at + 4) ^ low);
+    digest.setUint32(at, digest.getUint32(at) ^ hashOf(entry, 0x9e37_79b1));
+    digest.setUint32(at + 4, digest.getUint32(at + 4) ^ hashOf(entry, 0x7f4a_7c15));
   }
   return digest === undefined ? emptyDigest : new Uint8Array(digest.buffer);
+}
+
+/** Returns 32 bits. Each step is a bijection, so records that differ in one word never collide. */
+function hashOf([key, record]: Entry, seed: number): number {
+  const { firstVersion, version } = record;
+  doubles[0] = record.expiresAtMs;
+  doubles[1] = record.term ?? 0;
+  let hash = seed;
+  for (let at = 0; at < key.length; at += 1) hash = mix32(hash ^ key.charCodeAt(at));
+  hash = mix32(mix32(hash ^ firstVersion.low) ^ firstVersion.high);
+  hash = mix32(mix32(hash ^ version.low) ^ version.high);
+  for (const word of doubleWords) hash = mix32(hash ^ word);
+  return hash;
 }
 
 /** Keys end with a hash, so their last byte is evenly distributed. */

@@ -77,7 +77,7 @@ export type RingResponse =
       readonly entries: readonly Entry[];
       /** Absent on the last page. */
       readonly next?: Cursor | undefined;
-      /** The highest term of each partition that has one. */
+      /** The highest terms of the page's partitions. The last page has those of all. */
       readonly terms: ReadonlyMap<number, number>;
       readonly inSync: boolean;
       /** The owner has lost its store or its last commits, and has not caught up since. */

@@ -331,17 +331,30 @@ export class Owner {
         const inSync = partitions.every((partition) => this.#antiEntropy.isInSync(partition));
         return { type: "searched", call, ...this.#tagged(request, partitions), inSync };
       }
-      case "copy":
+      case "copy": {
+        const { entries, next } = this.#page(sender, request);
         return {
           type: "copied",
           call,
-          ...this.#page(sender, request),
-          terms: new Map(this.#terms.all),
+          entries,
+          next,
+          terms: this.#termsOfPage(request.from, next),
           inSync: this.#antiEntropy.isInSyncAsSource,
           mayLackWrites: this.#mayLackWrites,
           view: this.#membership.fullView(),
         };
+      }
     }
+  }
+
+  /** No record may arrive before its term. The last page has all terms, as they are by then. */
+  #termsOfPage(from: Cursor, next: Cursor | undefined): ReadonlyMap<number, number> {
+    if (next === undefined) return new Map(this.#terms.all);
+    const terms = new Map<number, number>();
+    for (let { partition } = from; partition <= next.partition; partition += 1) {
+      terms.set(partition, this.termOf(partition));
+    }
+    return terms;
   }
 
   /**
@@ -460,13 +473,13 @@ export class Owner {
   }
 
   #toEffects(requests: readonly AntiEntropyRequest[]): readonly OwnerEffect[] {
-    return requests.map(({ to, call, from }) => {
+    return requests.map(({ to, call, from, span }) => {
       const view = this.#membership.fullView();
       const request = {
         type: "copy",
         call,
         from,
-        digests: this.#digestsFrom(from, to),
+        digests: this.#digestsFrom(from, span, to),
         view,
       } as const;
       return { type: "request", to, request };
@@ -474,11 +487,12 @@ export class Owner {
   }
 
   /** The digests of as many partitions as fit into a page, and of at least one. */
-  #digestsFrom({ partition: first }: Cursor, source: NodeId): Digests {
+  #digestsFrom({ partition: first }: Cursor, span: number, source: NodeId): Digests {
     const cutoffMs = this.#store.purgedBeforeMs;
     const digests: (Uint8Array | undefined)[] = [];
     const budget = new PageBudget();
-    for (let partition = first; partition < partitionCount && !budget.hasEnough; partition += 1) {
+    const end = Math.min(first + span, partitionCount);
+    for (let partition = first; partition < end && !budget.hasEnough; partition += 1) {
       const { current } = this.#membership.ownersOf(partition);
       const isWanted = this.#antiEntropy.wants(partition) && current.includes(source);
       const entries = isWanted ? budget.counting(this.#store.list({ partition })) : undefined;
@@ -521,7 +535,8 @@ export class Owner {
     if (isUnwanted(theirs)) return undefined;
     // If the sender's clock is ahead, its digests leave out live sessions, so everything is sent.
     const isAhead = cutoffMs > this.#store.purgedBeforeMs + maxPurgeSkewMs;
-    const own = isAhead ? undefined : digestOf(this.#store.list({ partition }), cutoffMs);
+    const lacksAll = isAhead || theirs.every((byte) => byte === 0);
+    const own = lacksAll ? undefined : digestOf(this.#store.list({ partition }), cutoffMs);
     return diffDigests(own, theirs);
   }
 }

@@ -5,7 +5,7 @@
  * Source: D. Thaler, C. Ravishankar, "A Name-Based Mapping Scheme for Rendezvous", 1996.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import { hashLatin1, partitionCount } from "../store/records/index.ts";
+import { hashLatin1, mix32, partitionCount } from "../store/records/index.ts";
 
 /** A relief pod. */
 export interface Member {
@@ -64,12 +64,9 @@ function scored({ nodeId, zone = nodeId }: Member): ScoredMember {
   return { nodeId, zone, hash: hashLatin1(nodeId) };
 }
 
-/** A 32-bit hash of a member and a partition. Source: MurmurHash3, `fmix32`. */
+/** A 32-bit hash of a member and a partition. */
 function scoreOf({ hash }: ScoredMember, partition: number): number {
-  let mixed = hash ^ Math.imul(partition + 1, 0x9e3779b1);
-  mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);
-  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
-  return (mixed ^ (mixed >>> 16)) >>> 0;
+  return mix32(hash ^ Math.imul(partition + 1, 0x9e3779b1)) >>> 0;
 }
 
 /** The owners of each partition in one epoch, computed lazily. */

@@ -73,6 +73,13 @@ function mix(it: Word): Word {
   return shiftXor(multiply(once, { high: 0xc4ceb9fe, low: 0x1a85ec53 }));
 }
 
+/** MurmurHash3's `fmix32`: each bit of a word affects all bits of the signed result. */
+export function mix32(word: number): number {
+  const once = Math.imul(word ^ (word >>> 16), 0x85ebca6b);
+  const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);
+  return twice ^ (twice >>> 16);
+}
+
 /** Returns unsigned halves. It takes less than 1 µs for 32 bytes. */
 export function keyHash(bytes: Uint8Array): Word {
   let h1 = seed;

@@ -84,5 +84,5 @@ test("a source that is slow to return a page is throttled longer before the next
     return antiEntropy.nextDeadlineMs() - tookMs;
   };
   expect(restAfter(2)).toBeLessThan(10);
-  expect(restAfter(200)).toBeGreaterThan(400);
+  expect(restAfter(200)).toBe(400);
 });
