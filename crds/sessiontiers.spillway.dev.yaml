@@ -313,7 +313,7 @@ spec:
                                 cpu:
                                   type: string
                                   maxLength: 7
-                                  description: "CPU request. Default: 250m, or the limit if that is less."
+                                  description: "CPU request. Default: 150m, or the limit if that is less."
                                   x-kubernetes-validations:
                                     - rule: self.matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$')
                                       message: is malformed. Write an amount of CPU such as 10m or 0.5.

@@ -21,7 +21,7 @@ operator:
   # Requests and limits of the container.
   resources:
     requests:
-      cpu: 50m
+      cpu: 150m
       memory: 128Mi
     limits:
       memory: 512Mi
@@ -72,15 +72,15 @@ sidecar:
     pullPolicy: IfNotPresent
   # Size of the shared-memory volume. The annotation `spillway.dev/shm-size` of a pod overrides it.
   shmSize: 64Mi
-  # Memory request, without the shared-memory volume. Its size is added. Relief pods add their
-  # memory for sessions instead.
-  memoryRequest: 96Mi
+  # Memory request, without shared memory. 16Mi are added for the default table, or the annotation
+  # `spillway.dev/shm-size` of a pod. Relief pods add their memory for sessions instead.
+  memoryRequest: 64Mi
   # Memory limit, without the shared-memory volume. Its size is added. The annotation
   # `spillway.dev/memory-limit` of a pod sets the whole limit.
   memoryLimit: 512Mi
   # CPU request. The annotation `spillway.dev/cpu-request` of a pod overrides it. Relief pods have
   # their own, in the SessionTier.
-  cpuRequest: 100m
+  cpuRequest: 50m
   # Log level. The annotation `spillway.dev/log-level` of a pod overrides it.
   logLevel: info
   # Whether sidecars also announce themselves by multicast. They always ask the operator.

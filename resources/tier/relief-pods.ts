@@ -17,7 +17,7 @@ import {
 } from "../schema/string-format.ts";
 
 /** The default CPU request of a relief pod. See docs/sizing.md. */
-export const reliefCpuRequest = "250m";
+export const reliefCpuRequest = "150m";
 
 /** Priority classes with this prefix are for the cluster's own pods, and preempt all others. */
 export const systemPriorityPrefix = "system-";

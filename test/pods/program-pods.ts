@@ -37,6 +37,8 @@ export interface ProgramPod {
   readonly restartPolicy?: "Never" | "Always";
   /** Of each container. @default 128Mi */
   readonly memoryLimit?: string;
+  /** Of each container. @default 5m */
+  readonly cpuRequest?: string;
   /** @default 30 */
   readonly graceSeconds?: number;
 }
@@ -92,7 +94,8 @@ export function apply(namespace: string, items: readonly object[]): void {
   kubectl(["-n", namespace, "apply", "-f", "-"], { input: JSON.stringify(list) });
 }
 
-function container(name: string, { env = {}, memoryLimit = "128Mi" }: ProgramPod): object {
+function container(name: string, pod: ProgramPod): object {
+  const { env = {}, memoryLimit = "128Mi", cpuRequest = "5m" } = pod;
   return {
     name,
     image: programImage,
@@ -101,7 +104,7 @@ function container(name: string, { env = {}, memoryLimit = "128Mi" }: ProgramPod
       { name: "NODE_NO_WARNINGS", value: "1" },
       ...Object.entries(env).map(([key, value]) => ({ name: key, value })),
     ],
-    resources: { requests: { cpu: "5m", memory: "48Mi" }, limits: { memory: memoryLimit } },
+    resources: { requests: { cpu: cpuRequest, memory: "48Mi" }, limits: { memory: memoryLimit } },
     securityContext: restricted,
     volumeMounts: [
       { name: "programs", mountPath: "/programs", readOnly: true },

@@ -35,7 +35,7 @@ const operator = group("The operator.", {
   }),
   logLevel: choice(logLevels, { description: "Log level.", default: "info" }),
   resources: kubernetesRecord("Requests and limits of the container.", {
-    requests: { cpu: "50m", memory: "128Mi" },
+    requests: { cpu: "150m", memory: "128Mi" },
     limits: { memory: "512Mi" },
   }),
   namespaceQuotaPercent: z
@@ -73,8 +73,8 @@ const sidecar = group(
       "Size of the shared-memory volume. The annotation `spillway.dev/shm-size` of a pod overrides it.",
     ),
     memoryRequest: bytes(
-      "96Mi",
-      "Memory request, without the shared-memory volume. Its size is added. Relief pods add their memory for sessions instead.",
+      "64Mi",
+      "Memory request, without shared memory. 16Mi are added for the default table, or the annotation `spillway.dev/shm-size` of a pod. Relief pods add their memory for sessions instead.",
     ),
     memoryLimit: bytes(
       "512Mi",
@@ -83,7 +83,7 @@ const sidecar = group(
     cpuRequest: text(cpuFormat.pattern, {
       description:
         "CPU request. The annotation `spillway.dev/cpu-request` of a pod overrides it. Relief pods have their own, in the SessionTier.",
-      default: "100m",
+      default: "50m",
     }),
     logLevel: choice(logLevels, {
       description: "Log level. The annotation `spillway.dev/log-level` of a pod overrides it.",

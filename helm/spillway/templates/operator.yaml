@@ -11,6 +11,9 @@ metadata:
 spec:
   replicas: {{ $operator.replicas }}
   revisionHistoryLimit: 3
+  # A Service reaches a pod about a second after it is ready. Without this, `helm install --wait`
+  # could return while the webhook still refuses connections.
+  minReadySeconds: 5
   selector:
     matchLabels:
       {{- include "spillway.operatorSelector" . | nindent 6 }}

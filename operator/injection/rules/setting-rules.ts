@@ -41,18 +41,18 @@ const noTrustBundle: Rule = {
   },
 };
 
-const request = expressionInCel(sidecarMemory.request);
+const minLimit = expressionInCel(sidecarMemory.minLimit);
 const limit = expressionInCel(sidecarMemory.limit);
 
 const tooLittleMemory: Rule = {
   name: "tooLittleMemory",
-  cel: `size(variables.badSettings) == 0 && quantity(${limit}).compareTo(quantity(${request})) < 0 ? [${limit}] : []`,
+  cel: `size(variables.badSettings) == 0 && quantity(${limit}).compareTo(quantity(${minLimit})) < 0 ? [${limit}] : []`,
   violations: (context) => {
     if (invalidSettings(context.settings).length > 0) return [];
-    const [requested, allowed] = [sidecarMemory.request, sidecarMemory.limit].map((it) =>
+    const [needed, allowed] = [sidecarMemory.minLimit, sidecarMemory.limit].map((it) =>
       String(evaluateExpression(it, context)),
     );
-    return quantityBytes(allowed ?? "") < quantityBytes(requested ?? "") ? [allowed ?? ""] : [];
+    return quantityBytes(allowed ?? "") < quantityBytes(needed ?? "") ? [allowed ?? ""] : [];
   },
   message: {
     problem: `the sidecar's memory limit is too low for its shared memory and its program: {}`,

@@ -41,9 +41,13 @@ export const maxContainers = 8;
 
 const shmSize = annotation(annotations.shmSize, setting("shmSize"));
 
+/** The default table takes 13 MB. A pod that chooses the size of its volume means to fill it. */
+const usedShm = annotation(annotations.shmSize, text("16Mi"));
+
 /** The sidecar's memory, including its shared-memory volume. */
 export const sidecarMemory = {
-  request: sum(setting("memoryRequest"), shmSize),
+  request: sum(setting("memoryRequest"), usedShm),
+  minLimit: sum(setting("memoryRequest"), shmSize),
   limit: annotation(annotations.memoryLimit, sum(setting("memoryLimit"), shmSize)),
 } as const;
 

@@ -85,7 +85,7 @@ test("a quota on limits.cpu refuses the sidecar until a LimitRange gives it a li
 });
 
 test("a quota on requests and memory counts the sidecar", async () => {
-  const hard = { "requests.cpu": "250m", "requests.memory": "352Mi", "limits.memory": "832Mi" };
+  const hard = { "requests.cpu": "200m", "requests.memory": "272Mi", "limits.memory": "832Mi" };
   const shop = await namespaceWith("counted", "ResourceQuota", { hard });
   expect(await madeIn(shop)).toHaveProperty("sidecar");
   const refusal = "exceeded quota";
@@ -93,7 +93,7 @@ test("a quota on requests and memory counts the sidecar", async () => {
 });
 
 test("a default or maximum CPU limit becomes the sidecar's limit; its requests are unchanged", async () => {
-  const asked = { cpu: "100m", memory: "160Mi" };
+  const asked = { cpu: "50m", memory: "80Mi" };
   const byDefault = await rangeOf("by-default", { default: { cpu: "500m", memory: "256Mi" } });
   expect(await madeIn(byDefault)).toEqual({
     sidecar: { requests: asked, limits: { cpu: "500m", memory: "576Mi" } },
@@ -120,14 +120,14 @@ test("a CPU minimum refuses the sidecar until an annotation raises its request",
   expect(await madeIn(shop, { annotations })).toHaveProperty("sidecar");
 });
 
-test("a limit/request ratio refuses the sidecar below 3.6 for memory, or with no CPU limit", async () => {
+test("a limit/request ratio refuses the sidecar below 7.2 for memory, or with no CPU limit", async () => {
   const refusalOf = async (namespace: string) => {
     const made = await madeIn(namespace);
     return "refusal" in made ? made.refusal : "none";
   };
-  const memory = await rangeOf("ratio", { maxLimitRequestRatio: { memory: "3.5" } });
+  const memory = await rangeOf("ratio", { maxLimitRequestRatio: { memory: "7.1" } });
   expect(await refusalOf(memory)).toContain("memory max limit to request ratio");
-  const enough = await rangeOf("ratio-enough", { maxLimitRequestRatio: { memory: "3.6" } });
+  const enough = await rangeOf("ratio-enough", { maxLimitRequestRatio: { memory: "7.2" } });
   expect(await refusalOf(enough)).toBe("none");
   const cpu = await rangeOf("ratio-cpu", { maxLimitRequestRatio: { cpu: "50" } });
   expect(await refusalOf(cpu)).toContain("no limit is specified");

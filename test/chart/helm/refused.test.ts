@@ -128,8 +128,8 @@ const unfit: readonly (readonly [string, object, readonly string[]])[] = [
   ],
   [
     "a memory limit below the request",
-    { sidecar: { memoryLimit: "64Mi" } },
-    ["sidecar.memoryLimit is 64Mi", "96Mi"],
+    { sidecar: { memoryLimit: "48Mi" } },
+    ["sidecar.memoryLimit is 48Mi", "64Mi"],
   ],
   [
     "no memory",

@@ -173,7 +173,7 @@ test("annotations set the sidecar's memory, memory limit, CPU and log level", as
   );
   const [sidecar] = pod.spec.initContainers;
   expect(sidecar?.resources).toMatchObject({
-    requests: { cpu: "25m", memory: "192Mi" },
+    requests: { cpu: "25m", memory: "160Mi" },
     limits: { memory: "320Mi" },
   });
   const limit = runInside(name, sidecarName, limitCode);

@@ -262,9 +262,9 @@ data:
   image: spillway-sidecar:1.2.3
   imagePullPolicy: IfNotPresent
   shmSize: 64Mi
-  memoryRequest: 96Mi
+  memoryRequest: 64Mi
   memoryLimit: 512Mi
-  cpuRequest: 100m
+  cpuRequest: 50m
   logLevel: debug
   control: spillway-control.spillway-system.svc:27079
   peerPort: "27077"
@@ -368,6 +368,7 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 3
+  minReadySeconds: 5
   selector:
     matchLabels:
       app.kubernetes.io/name: spillway
@@ -457,7 +458,7 @@ spec:
             limits:
               memory: 512Mi
             requests:
-              cpu: 50m
+              cpu: 150m
               memory: 128Mi
           securityContext:
             allowPrivilegeEscalation: false

@@ -62,9 +62,9 @@ data:
   image: spillway-sidecar:VERSION
   imagePullPolicy: IfNotPresent
   shmSize: 64Mi
-  memoryRequest: 96Mi
+  memoryRequest: 64Mi
   memoryLimit: 512Mi
-  cpuRequest: 100m
+  cpuRequest: 50m
   logLevel: info
   control: spillway-control.spillway-system.svc:17079
   peerPort: "17077"
@@ -116,6 +116,7 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 3
+  minReadySeconds: 5
   selector:
     matchLabels:
       app.kubernetes.io/name: spillway
@@ -200,7 +201,7 @@ spec:
             limits:
               memory: 512Mi
             requests:
-              cpu: 50m
+              cpu: 150m
               memory: 128Mi
           securityContext:
             allowPrivilegeEscalation: false

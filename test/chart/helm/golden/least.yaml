@@ -25,6 +25,7 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 3
+  minReadySeconds: 5
   selector:
     matchLabels:
       app.kubernetes.io/name: spillway
@@ -108,7 +109,7 @@ spec:
             limits:
               memory: 512Mi
             requests:
-              cpu: 50m
+              cpu: 150m
               memory: 128Mi
           securityContext:
             allowPrivilegeEscalation: false

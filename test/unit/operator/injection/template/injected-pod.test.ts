@@ -115,17 +115,17 @@ describe("an injected pod", () => {
     expect(at(list[0], ["restartPolicy"])).toBe("Always");
   });
 
-  test("adds the size of the shared-memory volume to the sidecar's memory", () => {
+  test("requests memory for the default table or an annotated volume, and limits it by the volume", () => {
     const memoryOf = (pod: Json): unknown[] => {
       const resources = at(sidecarOf(pod), ["resources"]);
       return ["requests", "limits"].map((it) => at(resources, [it, "memory"]));
     };
-    expect(memoryOf(plainPod())).toEqual(["192Mi", "576Mi"]);
+    expect(memoryOf(plainPod())).toEqual(["144Mi", "576Mi"]);
     expect(memoryOf(annotated({ "spillway.dev/shm-size": "1Gi" }))).toEqual(["1152Mi", "1536Mi"]);
     const odd = annotated({ "spillway.dev/shm-size": "1048577" });
     expect(memoryOf(odd)).toEqual(["135266305", "537919489"]);
     const limited = annotated({ "spillway.dev/memory-limit": "1Gi" });
-    expect(memoryOf(limited)).toEqual(["192Mi", "1Gi"]);
+    expect(memoryOf(limited)).toEqual(["144Mi", "1Gi"]);
   });
 
   test("has a startup probe that passes without an operator", () => {

@@ -1,0 +1,12 @@
+/** Keeps every core busy for `SECONDS`, and prints how many cores it has got on average. */
+import { availableParallelism } from "node:os";
+import { Worker } from "node:worker_threads";
+
+const durationMs = 1_000 * Number(process.env["SECONDS"]);
+for (let core = 0; core < availableParallelism(); core += 1) {
+  new Worker("for (;;);", { eval: true }).unref();
+}
+setTimeout(() => {
+  const cores = process.cpuUsage().user / 1_000 / durationMs;
+  process.stdout.write(`${cores.toFixed(2)}\n`, () => process.exit(0));
+}, durationMs);
