@@ -4,6 +4,7 @@
  * `--update`, the figures of other parts stay in the file.
  * Exit 0 also when a goal is missed (the file says so), 1 when it could not run.
  */
+import { spawnSync } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import { parseArgs } from "node:util";
 import { describeMachine } from "./machine.ts";
@@ -13,6 +14,7 @@ import { type BenchReport, type BenchRun, renderReport } from "./report.ts";
 const benches: Readonly<Record<string, () => Promise<{ runBench: BenchRun }>>> = {
   console: () => import("./console/index.ts"),
   control: () => import("./control/index.ts"),
+  idle: () => import("./idle/index.ts"),
   operator: () => import("./operator/index.ts"),
   pods: () => import("./pods/index.ts"),
   redis: () => import("./redis/index.ts"),
@@ -43,8 +45,10 @@ async function main(): Promise<number> {
     return 1;
   }
   const { runBench } = await load();
+  const git = spawnSync("git", ["describe", "--always", "--dirty"], { encoding: "utf8" });
+  const commit = git.status === 0 ? git.stdout.trim() : "unknown";
   const outcome = await runBench(size, (line) => process.stderr.write(`${line}\n`), parts);
-  const report: BenchReport = { bench: name, size, machine: describeMachine(), ...outcome };
+  const report: BenchReport = { bench: name, size, commit, machine: describeMachine(), ...outcome };
   process.stdout.write(renderReport(report));
   if (values.json !== undefined) {
     const saved = values.update === true ? await updated(values.json, report) : report;
@@ -55,11 +59,11 @@ async function main(): Promise<number> {
   return 1;
 }
 
-/** @throws {Error} if the saved figures are from another kind of machine, or of another size. */
+/** @throws {Error} if the saved figures are from another kind of machine, size or commit. */
 async function updated(file: string, report: BenchReport): Promise<BenchReport> {
   const saved = JSON.parse(await readFile(file, "utf8")) as BenchReport;
-  const kindOf = ({ bench, size, machine: { cpu, cores } }: BenchReport): string =>
-    `${bench}, ${size}, ${cpu}, ${String(cores)} cores`;
+  const kindOf = ({ bench, size, commit, machine: { cpu, cores } }: BenchReport): string =>
+    `${bench}, ${size}, ${commit}, ${cpu}, ${String(cores)} cores`;
   if (kindOf(saved) !== kindOf(report)) throw new Error(`${file} is of ${kindOf(saved)}`);
   const rows = saved.rows.filter((it) => !report.rows.some((row) => row.case === it.case));
   const ratios = saved.ratios.filter((it) => !report.ratios.some(({ name }) => name === it.name));

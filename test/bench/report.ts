@@ -37,6 +37,7 @@ export interface BenchOutcome {
 export interface BenchReport extends BenchOutcome {
   readonly bench: string;
   readonly size: BenchSize;
+  readonly commit: string;
   readonly machine: Machine;
 }
 

@@ -20,6 +20,8 @@ export interface SidecarsPlan {
   readonly manifests: readonly Json[];
   /** Further arguments of `spillway up`. @default [] */
   readonly flags?: readonly string[];
+  /** The built checkout whose command runs. @default this one */
+  readonly checkout?: string;
 }
 
 /** Running sidecars. `close` stops them and removes their folder. */
@@ -38,19 +40,14 @@ export interface Sidecars {
  */
 export async function startSidecars(
   spawn: Spawn,
-  { programs, manifests, flags = [] }: SidecarsPlan,
+  { programs, manifests, flags = [], checkout = repository }: SidecarsPlan,
 ): Promise<Sidecars> {
   const folder = mkdtempSync(join(tmpdir(), "sw-bench-"));
   const command = ["sleep", "3600"];
   const apps = programs.map((name) => ({ name, labels: { app: name }, command }));
   writeFileSync(join(folder, "apps.yaml"), stringify({ apps }));
   writeFileSync(join(folder, "resources.yaml"), manifests.map((it) => stringify(it)).join("---\n"));
-  const up = spawn(process.execPath, [
-    join(repository, "dist/cli/main.js"),
-    "up",
-    folder,
-    ...flags,
-  ]);
+  const up = spawn(process.execPath, [join(checkout, "dist/cli/main.js"), "up", folder, ...flags]);
   const exited = once(up, "exit");
   const close = async (): Promise<void> => {
     up.kill("SIGTERM");

@@ -53,7 +53,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   // This only checks that the benchmarks run. Their speed on a shared machine means little.
   benchmarks: [
     getKubernetes,
-    ..."table transport sidecar work control operator pods sessions redis console"
+    ..."table transport sidecar idle work control operator pods sessions redis console"
       .split(" ")
       .map((name) => `npm run bench -- ${name} --size small`),
   ],

@@ -10,6 +10,7 @@ import { table } from "./page-table.ts";
 
 /** What each benchmark asks, in the order of the page. */
 const questions: Readonly<Record<string, string>> = {
+  idle: "What an installation costs while nobody uses it, beside Redis and an earlier commit.",
   operator: "What the operator costs, with no resource and with many, and how soon it responds.",
   control: "What sidecars on one operator cost, and how soon a change has reached all of them.",
   pods: "An installation on real pods: injection, sidecar and operator, items between pods with `Memory`, the first thumbnail.",

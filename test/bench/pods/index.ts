@@ -25,17 +25,20 @@ import { measureItems, type Places } from "./items.ts";
 import { processFigures } from "./process-figures.ts";
 import { quantile } from "./quantile.ts";
 import { measureSidecars } from "./sidecars.ts";
+import { measureSmallestSetup } from "./smallest-setup.ts";
 
 interface Amounts {
   readonly installs: number;
   readonly sidecars: number;
   readonly items: number;
   readonly creations: number;
+  /** For how long pods are left alone before their memory counts as idle. */
+  readonly restMs: number;
 }
 
 const amountsOf: Readonly<Record<BenchSize, Amounts>> = {
-  small: { installs: 1, sidecars: 2, items: 200, creations: 100 },
-  real: { installs: 3, sidecars: 11, items: 2_000, creations: 1_000 },
+  small: { installs: 1, sidecars: 2, items: 200, creations: 100, restMs: 3_000 },
+  real: { installs: 3, sidecars: 7, items: 2_000, creations: 1_000, restMs: 60_000 },
 };
 
 const names = {
@@ -66,18 +69,19 @@ export async function runBench(
 }
 
 async function measureAll(
-  { installs, sidecars, items, creations }: Amounts,
+  { installs, sidecars, items, creations, restMs }: Amounts,
   progress: (line: string) => void,
 ): Promise<Found[]> {
   const found: Found[] = [];
   progress("helm install to the first thumbnail");
   found.push(await installFound(installs));
   makeNamespaces();
-  progress("memory of the operator");
+  progress("requests and idle memory");
+  found.push(await measureSmallestSetup(names.example, restMs));
   found.push(operatorFound());
   removeExample();
   progress("sidecars, one after another");
-  found.push(await sidecarFound(sidecars));
+  found.push(await sidecarFound(sidecars, restMs));
   for (const places of ["one node", "two nodes"] as const) {
     progress(`items, pods on ${places}`);
     found.push(await itemsFound(places, items));
@@ -141,13 +145,13 @@ function operatorFound(): Found {
     summarise({ case: name, system: "operator", unit: "MB" }, figures.map(valueOf));
   const resident = row("resident, in its pod", (it) => it.residentMb);
   return {
-    rows: [resident, row("anonymous, in its pod", (it) => it.anonymousMb)],
+    rows: [resident],
     ratios: [ratio("operator: resident, MB", resident.max, "<= 130")],
   };
 }
 
-async function sidecarFound(count: number): Promise<Found> {
-  const samples = await measureSidecars(names.injected, count);
+async function sidecarFound(count: number, restMs: number): Promise<Found> {
+  const samples = await measureSidecars(names.injected, count, restMs);
   const row = (name: string, unit: string, valueOf: (it: (typeof samples)[number]) => number) =>
     summarise({ case: name, system: "sidecar", unit }, samples.map(valueOf));
   const ready = row("start to ready, in a pod", "ms", (it) => it.readyMs);
@@ -158,7 +162,7 @@ async function sidecarFound(count: number): Promise<Found> {
     ratios: [
       ratio("sidecar: start to ready, ms", ready.median, "<= 1000"),
       ratio("sidecar: resident, MB", resident.median, "<= 110"),
-      ratio("sidecar: anonymous, MB", anonymous.median, "<= 60"),
+      ratio("sidecar: anonymous, MB", anonymous.median, "<= 34"),
     ],
   };
 }

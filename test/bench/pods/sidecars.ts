@@ -1,7 +1,7 @@
 /**
  * A sidecar in a pod: from the start of its process to its word that it is ready, which is after
- * its certificate and configuration have come, and what it holds once it has nothing to do. One pod
- * at a time.
+ * its certificate and configuration have come, and what it holds once it has nothing to do. The pods
+ * start one at a time.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { sidecarName } from "../../../operator/injection/index.ts";
@@ -17,24 +17,23 @@ export interface SidecarSample {
   readonly anonymousMb: number;
 }
 
-const idleMs = 3_000;
-
 /** @param namespace one that opted in and has the programs. */
-export async function measureSidecars(namespace: string, count: number): Promise<SidecarSample[]> {
-  const samples: SidecarSample[] = [];
-  for (let index = 0; index < count; index += 1) {
-    const pod = { namespace, name: `idle-${String(index)}` };
-    apply(namespace, [programPod(pod.name, { run: ["facts.ts", "stay"], graceSeconds: 1 })]);
-    await inPhase(pod, "Running");
-    await delay(idleMs);
-    const { residentMb, anonymousMb, startedAtMs } = processFigures(pod, sidecarName);
-    samples.push({
-      residentMb,
-      anonymousMb,
-      readyMs: readyAtMs(pod.name, namespace) - startedAtMs,
-    });
-    kubectl(["-n", namespace, "delete", "pod", pod.name, "--wait=false"]);
+export async function measureSidecars(
+  namespace: string,
+  count: number,
+  restMs: number,
+): Promise<SidecarSample[]> {
+  const names = Array.from({ length: count }, (_, index) => `idle-${String(index)}`);
+  for (const name of names) {
+    apply(namespace, [programPod(name, { run: ["facts.ts", "stay"], graceSeconds: 1 })]);
+    await inPhase({ namespace, name }, "Running");
   }
+  await delay(restMs);
+  const samples = names.map((name) => {
+    const { startedAtMs, ...memory } = processFigures({ namespace, name }, sidecarName);
+    return { ...memory, readyMs: readyAtMs(name, namespace) - startedAtMs };
+  });
+  kubectl(["-n", namespace, "delete", "pod", ...names]);
   return samples;
 }
 

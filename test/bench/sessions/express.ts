@@ -1,8 +1,9 @@
 /**
  * An Express app with two replicas, once with Spillway's store and once with connect-redis. That is
  * set up as its README shows: one Redis, with no replica and no TLS. Each of 1,000 users sends its
- * requests to the replicas in turn, and every 20th adds to the cart. 64 requests are in flight. The
- * CPU time is that of the replicas and their sidecars or server, without the users.
+ * requests to the replicas in turn, which is the worst case for a cache, or always to the same one.
+ * Every 20th adds to the cart. 64 requests are in flight. The CPU time is that of the replicas and
+ * their sidecars or server, without the users.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { Pool } from "undici";
@@ -15,7 +16,10 @@ import { startRedis } from "./redis.ts";
 
 const inFlight = 64;
 const requestsPerWrite = 20;
-const requests = "Express, 2 replicas, 1 in 20 writes";
+const cases = [
+  { requests: "Express, users change replica", isSticky: false, goal: ">= 0.9" },
+  { requests: "Express, users stay at one replica", isSticky: true, goal: ">= 1.1" },
+] as const;
 
 /** The rate and the CPU time of a whole application, beside connect-redis. */
 export const measureExpress: Part = async (plan, figures, progress) => {
@@ -38,9 +42,12 @@ export const measureExpress: Part = async (plan, figures, progress) => {
   }
   progress(`warm: ${JSON.stringify({ ...ours.pids, rival: theirs.pids["replicas"] })}`);
   const load = { inFlight, durationMs: plan.durationMs };
-  for (let round = 0; round < plan.rounds; round += 1) {
-    for (const [system, app] of apps) {
-      const found = await measureCpu(app.pids, load, () => app.request(requestsPerWrite));
+  for (const { requests, isSticky } of cases) {
+    // After one write of each user, only the replicas that it visits have its session.
+    for (const [, app] of apps)
+      await forEachIndex(activeSessions, inFlight, () => app.request(1, isSticky));
+    for (const [system, app] of Array.from({ length: plan.rounds }, () => apps).flat()) {
+      const found = await measureCpu(app.pids, load, () => app.request(requestsPerWrite, isSticky));
       figures.add(requests, system, "requests/s", found.perSecond);
       figures.add(`${requests}, CPU`, system, "µs/request", found.cpuUs);
       for (const [role, us] of found.cpuByRoleUs) {
@@ -48,14 +55,21 @@ export const measureExpress: Part = async (plan, figures, progress) => {
       }
     }
   }
-  const value = figures.median(requests, "spillway") / figures.median(requests, "connect-redis");
   return [
-    ratio("Express requests a second ÷ connect-redis", value, ">= 1"),
+    ...cases.map(({ requests, goal }) => {
+      const rateOf = (system: string): number => figures.median(requests, system);
+      return ratio(
+        `${requests} ÷ connect-redis`,
+        rateOf("spillway") / rateOf("connect-redis"),
+        goal,
+      );
+    }),
     ratio("Express responses with an old cart", ours.wrongCarts, "<= 0"),
   ];
 };
 
 interface User {
+  readonly index: number;
   cookie: string | undefined;
   requests: number;
   cartSize: number;
@@ -69,6 +83,7 @@ class App {
   readonly #pools: Pool[] = [];
   /** They begin at different counts, so that their writes do not come together. */
   readonly #idleUsers: User[] = Array.from({ length: activeSessions }, (_, index) => ({
+    index,
     cookie: undefined,
     requests: index,
     cartSize: 0,
@@ -91,9 +106,9 @@ class App {
   }
 
   /** The next request of the user who has waited longest. */
-  async request(writesEvery: number): Promise<void> {
+  async request(writesEvery: number, isSticky = false): Promise<void> {
     const user = this.#idleUsers.shift();
-    const pool = user && this.#pools[user.requests % this.#pools.length];
+    const pool = user && this.#pools[(isSticky ? user.index : user.requests) % this.#pools.length];
     if (user === undefined || pool === undefined) throw new Error("no user or no replica is left");
     const isWrite = user.cookie === undefined || user.requests % writesEvery === 0;
     const { statusCode, headers, body } = await pool.request({

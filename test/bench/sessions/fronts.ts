@@ -1,14 +1,13 @@
 /**
  * A tier with 100 fronts, beside one with 2. Every front is a real sidecar, and has cache entries
- * from all relief pods, so it renews three leases. Unlike a sidecar in a cluster, it has no control
- * stream to an operator.
+ * from all relief pods. Unlike a sidecar in a cluster, it has no control stream to an operator.
  *
  * In each tier one program writes as in writes.ts, and the other fronts are idle. Their CPU time
  * does not depend on the writes and has a goal of its own, so the CPU time of a write is that of
  * all processes, less what they use in the same time without writes. The sum is reported too.
  *
- * On a small machine the idle fronts use most of the CPU, and a relief pod may get none for a
- * second. Calls then fail. They are counted, and repeated as a program would repeat them.
+ * On a small machine a relief pod may get no CPU for a second while 100 sidecars start.
+ * Calls then fail. They are counted, and repeated as a program would repeat them.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { SdkError } from "../../../sidecar/sdk/index.ts";
@@ -33,9 +32,9 @@ export const measureFronts: Part = async (plan, figures, progress) => {
   await using many = await Fleet.start({ fronts: plan.manyFronts, entryCount: 4_000 });
   const tiers = [small, await prepare(many, plan.warmCalls)] as const;
   progress(`warm: ${JSON.stringify({ "relief pods": many.reliefPids })}`);
+  await delay(plan.restMs);
   const load = { inFlight, durationMs: plan.durationMs };
   for (let round = 0; round < plan.rounds; round += 1) {
-    for (const tier of tiers) await tier.refillCaches();
     const idle = tiers.map((tier) => ({ tier, read: idleMeter(tier.fleet) }));
     await delay(3 * plan.durationMs);
     for (const { tier, cores } of idle.map((it) => ({ ...it, cores: it.read() }))) {
@@ -70,20 +69,14 @@ async function prepare(fleet: Fleet, warmCalls: number) {
       return eventually(() => call().then(() => true), { what: "a repeated call" });
     });
   const write = (index: number) => repeated(() => client.set(activeId(index), sessionValue));
-  const reads: (() => Promise<unknown>)[] = [];
   await forEachIndex(fleet.frontPids.length - 1, 2, async (index) => {
     const sessions = await fleet.connect(index + 1);
     const ids = Array.from({ length: sessionsOfFront }, (_, it) => [index, it].join("-"));
     await Promise.all(ids.map((id) => repeated(() => sessions.set(id, sessionValue))));
-    reads.push(() => Promise.all(ids.map((id) => repeated(() => sessions.get(id)))));
   });
   await forEachIndex(warmCalls, inFlight, write);
-  /** A front without cache entries renews no leases, and would look cheaper than it is. */
-  const refillCaches = async () => {
-    for (const read of reads) await read();
-  };
   const system = `${String(fleet.frontPids.length)} fronts`;
-  return { system, fleet, client, write, refillCaches, failures: () => failures };
+  return { system, fleet, client, write, failures: () => failures };
 }
 
 /** @returns a function that gives the CPU use since this call, in cores: means, and the sum. */

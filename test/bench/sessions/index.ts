@@ -39,6 +39,7 @@ const plans: Readonly<Record<BenchSize, Plan>> = {
     faultRounds: 0,
     manyFronts: 4,
     manySessions: 2_000,
+    restMs: 0,
   },
   real: {
     rounds: 9,
@@ -48,6 +49,7 @@ const plans: Readonly<Record<BenchSize, Plan>> = {
     faultRounds: 2,
     manyFronts: 100,
     manySessions: 100_000,
+    restMs: 60_000,
   },
 };
 

@@ -18,6 +18,8 @@ export interface Plan {
   readonly faultRounds: number;
   readonly manyFronts: number;
   readonly manySessions: number;
+  /** For how long processes are left alone before they count as idle. */
+  readonly restMs: number;
 }
 
 /** A part starts its own processes, adds its rows to `figures`, and returns its goals. */
