@@ -71,7 +71,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}digests.ts`,
     from: "own[at] !== theirs[at]",
     to: "false",
-    firstSeed: 23,
+    firstSeed: 101,
   },
   {
     name: "older-record-stored",

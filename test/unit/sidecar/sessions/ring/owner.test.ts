@@ -1,6 +1,7 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
   type Entry,
+  partitionCount,
   partitionOf,
   type RecordStore,
 } from "../../../../../sidecar/sessions/store/records/index.ts";
@@ -10,7 +11,8 @@ const members = (count: number) =>
   Array.from({ length: count }, (_, index) => ({ nodeId: `relief-${String(index)}` }));
 
 function ownerOf(self: string, epoch: Epoch, store: RecordStore, saved?: OwnerState): Owner {
-  const terms = { all: new Map<number, number>(), set: () => undefined };
+  const all = new Map<number, number>();
+  const terms = { all, set: (partition: number, term: number) => void all.set(partition, term) };
   const state = { saved, save: () => undefined };
   return new Owner({ self, pod: self, newGeneration: 1, epoch, store, terms, state }, 0);
 }
@@ -115,6 +117,21 @@ test("anti-entropy after a start sends little more than the missing records", ()
   // Whole partitions of 3 records.
   expect(sent()).toBeGreaterThanOrEqual(3);
   expect(sent()).toBeLessThan(30);
+});
+
+test("an empty owner gets each term before its records, and lists a partition only a few times", () => {
+  const { owners, stores, run } = pairLacking([...fullStore(3_000).records.keys()]);
+  const [source, empty] = owners as [Owner, Owner];
+  const { store } = stores[1] ?? expect.fail();
+  for (let partition = 0; partition < partitionCount; partition += 1)
+    source.raiseTerm(partition, 7);
+  const terms = new Set<number>();
+  store.put = ([key]) => void terms.add(empty.termOf(partitionOf(key)));
+  const list = vi.spyOn(store, "list");
+  run(0);
+  expect([...terms]).toEqual([7]);
+  expect(empty.terms.byValue).toEqual(source.terms.byValue);
+  expect(list.mock.calls.length).toBeLessThan(5 * partitionCount);
 });
 
 test("a node whose clock is an hour ahead also gets records that it considers expired", () => {
