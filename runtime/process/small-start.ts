@@ -7,10 +7,15 @@
  * A main file imports this first, for its side effect. `v8.setFlagsFromString` is documented as
  * unsafe for flags that the running VM relies on, but the growth factor is read at each growth.
  */
+import { executionAsyncResource } from "node:async_hooks";
 import { setFlagsFromString } from "node:v8";
 import { garbageCollector } from "./garbage-collector.ts";
 
 setFlagsFromString("--semi-space-growth-factor=1");
+
+// A full collection frees the hidden class of tick objects if none is alive. The inline cache of
+// `process.nextTick` then becomes megamorphic for good, and each call takes four times as long.
+process.nextTick(() => Reflect.set(process, Symbol("retained tick"), executionAsyncResource()));
 
 /** How long after the start the young generation may grow again. */
 const settleMs = 10_000;
