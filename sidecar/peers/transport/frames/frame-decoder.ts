@@ -1,5 +1,6 @@
 import { lengthBytes, readU32, readVarint, varintSize } from "./frame.ts";
 import { limitExceeded, malformed, type ProtocolViolation } from "./protocol-violation.ts";
+import { segmentBufferBytes } from "./wire-limits.ts";
 
 /** Receives frames. It is an object and not a closure, so that chunks allocate nothing. */
 export interface FrameSink {
@@ -16,9 +17,6 @@ export interface FrameDecoderOptions {
   readonly maxFrameBytes: number;
 }
 
-/** Frames that span chunks share a buffer up to this size. Larger ones get their own memory. */
-const maxScratchBytes = 16 * 1024;
-
 const noBytes = new Uint8Array(0);
 
 /**
@@ -33,7 +31,7 @@ export class FrameDecoder {
   #lengthFilled = 0;
   /** A frame that spans chunks, without its length prefix. */
   #partial: Uint8Array | undefined;
-  /** The reusable buffer for `#partial`. It grows as needed, up to `maxScratchBytes`. */
+  /** The reusable buffer for `#partial`. It grows as needed, up to `segmentBufferBytes`. */
   #scratch = noBytes;
   #partialFilled = 0;
   #stopped = false;
@@ -103,7 +101,7 @@ export class FrameDecoder {
   }
 
   #allocate(sizeBytes: number): Uint8Array {
-    if (sizeBytes > maxScratchBytes) return Buffer.allocUnsafeSlow(sizeBytes);
+    if (sizeBytes > segmentBufferBytes) return Buffer.allocUnsafeSlow(sizeBytes);
     if (this.#scratch.length < sizeBytes) this.#scratch = Buffer.allocUnsafeSlow(sizeBytes);
     return this.#scratch.subarray(0, sizeBytes);
   }

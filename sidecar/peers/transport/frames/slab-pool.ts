@@ -4,6 +4,7 @@
  * `Slab.written`. A slab with no batch in flight is reused from its start. So a busy connection
  * cycles through one or two slabs, which stay in the CPU cache, and creates no garbage.
  */
+import { segmentBufferBytes } from "./wire-limits.ts";
 
 /** A buffer that is filled from start to end, and reused when all its batches are written. */
 export class Slab {
@@ -54,16 +55,16 @@ export class SlabPool {
   readonly #pooled: Slab[] = [];
 
   /** @param slabBytes The size of a slab. Larger frames get larger slabs, which are not pooled. */
-  constructor(slabBytes = 64 * 1024) {
+  constructor(slabBytes = segmentBufferBytes) {
     this.#slabBytes = slabBytes;
   }
 
   /** @returns a slab with at least `minBytes` free. The caller owns it until `release`. */
   acquire(minBytes: number): Slab {
-    const slab = this.#pooled.pop();
+    const slab = minBytes > this.#slabBytes ? undefined : this.#pooled.pop();
     if (slab === undefined) return this.#allocate(minBytes);
     slab.state = slab.freeBytes >= minBytes ? "lent" : "full";
-    return slab.state === "lent" ? slab : this.#allocate(minBytes);
+    return slab.state === "lent" ? slab : this.acquire(minBytes);
   }
 
   /** Returns a slab. One with less than an eighth free waits until its batches are written. */

@@ -37,6 +37,9 @@ export const wireLimits: WireLimits = checkWireLimits({
   sendTimeoutMs: 30_000,
 });
 
+/** The size of reusable buffers: one segment with the headers of its frame and its transport. */
+export const segmentBufferBytes = wireLimits.segmentBytes + 256;
+
 /** Memory for received messages that are not delivered yet, for all peers of a node. */
 export const receiveBudgetBytes = 64 * 1024 * 1024;
 

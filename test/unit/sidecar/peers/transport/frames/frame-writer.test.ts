@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { frameType } from "../../../../../../sidecar/peers/transport/frames/frame.ts";
 import { FrameWriter } from "../../../../../../sidecar/peers/transport/frames/frame-writer.ts";
 import { SlabPool } from "../../../../../../sidecar/peers/transport/frames/slab-pool.ts";
+import { wireLimits } from "../../../../../../sidecar/peers/transport/frames/wire-limits.ts";
 
 function writer(slabBytes = 1_000, headroomBytes = 8) {
   const batches: Uint8Array[] = [];
@@ -62,4 +63,18 @@ describe("FrameWriter", () => {
     expect(bytes.length).toBe(20 * 7 + 5_006);
     for (let i = 0; i < 20; i++) expect(bytes[i * 7 + 6]).toBe(i);
   });
+});
+
+test("the segments of a large message reuse one slab", () => {
+  const buffers = new Set<ArrayBufferLike>();
+  const subject = new FrameWriter({
+    slabs: new SlabPool(),
+    headroomBytes: 32,
+    out(batch, written) {
+      buffers.add(batch.buffer);
+      written();
+    },
+  });
+  for (let n = 0; n < 4; n++) subject.first(1, 2 ** 24, new Uint8Array(wireLimits.segmentBytes));
+  expect(buffers.size).toBe(1);
 });
