@@ -2,11 +2,12 @@
  * Codecs and descriptor sets for the SDK. The SDK is generic in its message types, and the casts
  * that this needs are confined to this file.
  */
-import { create, createRegistry, fromBinary, toBinary } from "@bufbuild/protobuf";
-import type { DescFile, Message, MessageInitShape } from "@bufbuild/protobuf";
+import { create, createRegistry, fromBinary, ScalarType, toBinary } from "@bufbuild/protobuf";
+import type { DescFile, DescMessage, Message, MessageInitShape } from "@bufbuild/protobuf";
 import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
-import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
+import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { FeatureSet_FieldPresence, FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { countValues } from "../../runtime/pure/value-count.ts";
 import { WireLayouts } from "../../runtime/pure/wire-layout.ts";
 import { payloadLimits } from "./payload-rules.ts";
@@ -42,6 +43,7 @@ export function messageCodec<M>(
   const shapeOf = (shape: unknown): M => shape as M;
   const registry = createRegistry(...filesOf(contract).flatMap((file) => [...nestedTypes(file)]));
   const layout = new WireLayouts(registry).of(schema);
+  const encode = encoderOf(schema);
   // protobuf-es would take the fields that happen to have the same names, and drop the rest.
   const otherTypeOf = (value: unknown = {}): string | undefined => {
     if (typeof value !== "object" || value === null)
@@ -55,7 +57,7 @@ export function messageCodec<M>(
     toBinary: (message) => {
       const other = otherTypeOf(message);
       if (other !== undefined) throw new Error(`it has the type ${other}`);
-      return toBinary(schema, message as never);
+      return encode(message as Message);
     },
     fromBinary: (bytes) => {
       // protobuf-es reads a field of another wire type as garbage.
@@ -63,6 +65,29 @@ export function messageCodec<M>(
       if (excess !== undefined) throw new Error(`the message ${excess}`);
       return shapeOf(fromBinary(schema, bytes, { recursionLimit }));
     },
+  };
+}
+
+/**
+ * protobuf-es allocates up to three times the size of a message, and V8 responds with major
+ * collections. So a large `bytes` field is appended to the others: fields may come in any order.
+ */
+function encoderOf(schema: DescMessage): (message: Message) => Uint8Array {
+  const fields = schema.fields.filter(
+    (it) =>
+      it.fieldKind === "scalar" &&
+      it.scalar === ScalarType.BYTES &&
+      it.presence === FeatureSet_FieldPresence.IMPLICIT,
+  );
+  return (message) => {
+    for (const { localName, number } of fields) {
+      const value: unknown = Reflect.get(message, localName);
+      if (!(value instanceof Uint8Array) || value.length < 65_536) continue;
+      const others = toBinary(schema, { ...message, [localName]: new Uint8Array() });
+      const head = new BinaryWriter().tag(number, WireType.LengthDelimited).uint32(value.length);
+      return Buffer.concat([others, head.finish(), value]);
+    }
+    return toBinary(schema, message);
   };
 }
 

@@ -1,5 +1,9 @@
-import { fromBinary } from "@bufbuild/protobuf";
-import { FileDescriptorSetSchema, StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
+import { fromBinary, toBinary } from "@bufbuild/protobuf";
+import {
+  AnySchema,
+  FileDescriptorSetSchema,
+  StringValueSchema as Text,
+} from "@bufbuild/protobuf/wkt";
 import { describe, expect, test } from "vitest";
 import { NodeConfigSchema } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { descriptorSetOf, messageCodec } from "../../../../sidecar/contract/message-codec.ts";
@@ -15,6 +19,12 @@ describe("messageCodec", () => {
 
   test("refuses a field of another type instead of misreading it", () => {
     expect(() => messageCodec(Text).fromBinary(Uint8Array.of(0x08, 0))).toThrow("another type");
+  });
+
+  test("encodes a large bytes field once, with the other fields", () => {
+    const any = messageCodec(AnySchema);
+    const message = any.create({ typeUrl: "a", value: Buffer.alloc(70_000, "abc") });
+    expect(Buffer.compare(any.toBinary(message), toBinary(AnySchema, message))).toBe(0);
   });
 
   test("returns an existing message unchanged", () => {
