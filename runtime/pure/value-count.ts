@@ -133,7 +133,8 @@ class WireCounter {
 
 function isUtf8(bytes: Uint8Array, start: number, end: number): boolean {
   let at = start;
-  while (at < end && (bytes[at] ?? 0) < 0x80) at += 1;
+  // The native decoder is faster than this loop, except for short strings.
+  while (end - start < 256 && at < end && (bytes[at] ?? 0) < 0x80) at += 1;
   try {
     if (at < end) utf8.decode(bytes.subarray(at, end));
     return true;
@@ -156,7 +157,10 @@ export function jsonExcess(json: Uint8Array, limits: ValueLimits): string | unde
   for (let at = 0; at < json.length; at++) {
     const byte = json[at] ?? 0;
     if (byte === 0x22) {
-      for (at++; at < json.length && json[at] !== 0x22; at++) if (json[at] === 0x5c) at++;
+      for (const start = at++; at < json.length && json[at] !== 0x22; at++) {
+        if (json[at] === 0x5c) at++;
+        else if (((at - start) & 511) === 511) at += plainBytesAt(json, at + 1);
+      }
     } else if (byte === 0x2c) {
       values += 1;
     } else if (byte === 0x3a && open.length > 0) {
@@ -177,6 +181,22 @@ export function jsonExcess(json: Uint8Array, limits: ValueLimits): string | unde
     tooMany(values, limits.maxValues, "values") ??
     tooMany(peakMembers, limits.maxMembers ?? Infinity, "members in one object")
   );
+}
+
+/**
+ * Reads a JSON string four bytes at a time. That pays only in long strings, so callers try it once
+ * in 512 bytes. Source: S. E. Anderson, "Bit Twiddling Hacks", `hasless` and `haszero`.
+ * @returns a number of bytes that have no quote, backslash or control character.
+ */
+export function plainBytesAt(json: Uint8Array, from: number): number {
+  const view = new DataView(json.buffer, json.byteOffset, json.length);
+  let at = from;
+  for (const last = json.length - 4; at <= last; at += 4) {
+    const word = view.getInt32(at, true);
+    const equal = ((word ^ 0x22222222) - 0x01010101) | ((word ^ 0x5c5c5c5c) - 0x01010101);
+    if (((equal | (word - 0x20202020)) & ~word & 0x80808080) !== 0) break;
+  }
+  return at - from;
 }
 
 function tooDeep({ maxDepth }: ValueLimits): string {

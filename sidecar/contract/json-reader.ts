@@ -1,4 +1,5 @@
 /** A pull parser that reads JSON token by token, without building objects. Source: RFC 8259. */
+import { plainBytesAt } from "../../runtime/pure/value-count.ts";
 import { PayloadError } from "./payload-rules.ts";
 
 /** The type of the next value, judged by its first character. */
@@ -123,12 +124,13 @@ export class JsonReader {
   #stepOverString(): boolean {
     const bytes = this.#bytes;
     let hasEscapes = false;
-    let { at } = this;
+    const start = this.at;
+    let at = start;
     for (let byte = bytes[at] ?? 0; byte !== quote && byte >= 0x20; byte = bytes[at] ?? 0) {
       if (byte === backslash) {
         hasEscapes = true;
         this.#checkEscape(++at);
-      }
+      } else if (((at - start) & 511) === 511) at += plainBytesAt(bytes, at + 1);
       at += 1;
     }
     this.at = at;

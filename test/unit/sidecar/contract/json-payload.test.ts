@@ -80,3 +80,15 @@ describe("the digest for idempotency keys", () => {
     expect(digestOf(left)).not.toBe(digestOf(right));
   });
 });
+
+test("a long string hides neither an invalid byte nor the nesting after it", () => {
+  const deep = "[".repeat(payloadLimits.maxDepth) + "]".repeat(payloadLimits.maxDepth);
+  const ascii = Array.from({ length: 128 }, (_, code) => String.fromCharCode(code));
+  for (let length = 506; length < 524; length++) {
+    for (const inserted of [...ascii, '\\"', "\\\\", "¢", "é\n", "ܜ"]) {
+      const text = `"${"x".repeat(length)}${inserted}xxxxxxxx"`;
+      expect(ruleOf(text) === undefined).toBe(parses(text));
+      if (parses(text)) expect(ruleOf(`[${text},${deep}]`)).toContain("nested");
+    }
+  }
+});
