@@ -47,8 +47,18 @@ export class Codec<Message> {
     }
   }
 
+  /** Like `encode`, but long payloads are not copied, and must not change until they are sent. */
+  encodeChunks(message: Init<Message>): Uint8Array[] {
+    try {
+      this.#write(writer, message);
+      return writer.chunks();
+    } finally {
+      writer.reset();
+    }
+  }
+
   /**
-   * @param slabs receives a copy of each payload. Without it, payloads are views of `bytes`.
+   * @param slabs retains each payload. Without it, payloads are views of `bytes`.
    * @throws {RangeError} if the bytes are malformed or have too many values.
    */
   decode(bytes: Uint8Array, slabs?: SlabAllocator): Message {

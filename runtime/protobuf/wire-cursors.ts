@@ -48,6 +48,18 @@ export class WireWriter {
     this.#buffer.copy(target, at, from);
   }
 
+  /** @returns the message in order: copies of the buffered bytes, and long payloads themselves. */
+  chunks(): Uint8Array[] {
+    const buffered = Buffer.from(this.#buffer.subarray(this.#at));
+    const chunks: Uint8Array[] = [];
+    let from = 0;
+    for (const { value, followingBytes } of this.#payloads.reverse()) {
+      chunks.push(buffered.subarray(from, (from = buffered.length - followingBytes)), value);
+    }
+    if (from < buffered.length) chunks.push(buffered.subarray(from));
+    return chunks;
+  }
+
   reset(): void {
     if (this.#buffer.length > maxRetainedBytes) this.#use(Buffer.allocUnsafeSlow(initialBytes));
     if (this.#payloads.length > 0) this.#payloads = [];
@@ -163,7 +175,7 @@ export class WireReader {
   #values = 0;
   #at = 0;
 
-  /** @param slabs receives a copy of each payload. Without it, payloads are views of `bytes`. */
+  /** @param slabs retains each payload. Without it, payloads are views of `bytes`. */
   constructor(bytes: Uint8Array, slabs: SlabAllocator | undefined) {
     this.#bytes = bytes;
     this.#slabs = slabs;
@@ -219,7 +231,7 @@ export class WireReader {
     this.#at = end;
     if (start === end) return noBytes;
     return (
-      this.#slabs?.copy(bytes, start, end) ??
+      this.#slabs?.retain(bytes, start, end) ??
       new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start)
     );
   }

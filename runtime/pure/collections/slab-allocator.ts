@@ -2,6 +2,8 @@
 const maxSharedBytes = 1_024;
 /** The size of a slab, and so the most memory that one small payload can pin. */
 const slabBytes = 8 * 1_024;
+/** No receiver may reuse a buffer of this size, because `retain` does not copy out of it. */
+const minAdoptedBytes = 128 * 1_024;
 
 /**
  * A slab allocator for copying payloads out of network buffers. A separate allocation for each
@@ -17,6 +19,14 @@ export class SlabAllocator {
     const copy = this.allocate(end - start);
     copy.set(bytes.subarray(start, end));
     return copy;
+  }
+
+  /** Like `copy`, but a large payload that almost fills its buffer is returned as a view. */
+  retain(bytes: Uint8Array, start: number, end: number): Uint8Array {
+    const sizeBytes = end - start;
+    return sizeBytes >= minAdoptedBytes && bytes.buffer.byteLength - sizeBytes <= slabBytes
+      ? new Uint8Array(bytes.buffer, bytes.byteOffset + start, sizeBytes)
+      : this.copy(bytes, start, end);
   }
 
   /** @returns zeroed bytes that are never handed out again. */

@@ -33,7 +33,7 @@ export interface StreamHandler<Command, Event> {
 
 /** Converts between the entries of a batch and the bytes of its message. */
 export interface BatchCodec<Entry> {
-  encode(entries: Entry[]): Uint8Array;
+  encode(entries: Entry[]): readonly Uint8Array[];
   /** @throws {Error} if the bytes are malformed. Payloads are views of `bytes`. */
   decode(bytes: Uint8Array): readonly Entry[];
 }
@@ -53,14 +53,19 @@ export function methodPath({ parent, name }: Pick<DescMethod, "parent" | "name">
   return `/${parent.typeName}/${name}`;
 }
 
-/** The codec of a message that has one repeated field. */
+/**
+ * The codec of a message that has one repeated field.
+ * @param options `copies`: the payloads are a program's own buffers, which it may overwrite.
+ */
 export function batchCodec<Batch, Entry>(
   codec: Codec<Batch>,
   wrap: (entries: Entry[]) => NoInfer<Init<Batch>>,
   unwrap: (batch: Batch) => readonly Entry[],
+  { copies = false } = {},
 ): BatchCodec<Entry> {
   return {
-    encode: (entries) => codec.encode(wrap(entries)),
+    encode: (entries) =>
+      copies ? [codec.encode(wrap(entries))] : codec.encodeChunks(wrap(entries)),
     decode: (bytes) => unwrap(codec.decode(bytes)),
   };
 }

@@ -17,15 +17,18 @@ export const maxSessionMemory = 1_024;
 /** A message's prefix: a compression flag and a 32-bit length. */
 const prefixBytes = 5;
 
-/** Writes a message with its prefix. */
-export function writeMessage(stream: Writable, message: Uint8Array): void {
-  const isSmall = message.length < 65_536;
-  const first = Buffer.allocUnsafe(prefixBytes + (isSmall ? message.length : 0));
-  first[0] = 0;
-  first.writeUInt32BE(message.length, 1);
-  if (isSmall) first.set(message, prefixBytes);
-  stream.write(first);
-  if (!isSmall) stream.write(message);
+/** Writes the chunks of a message with its prefix. Only a small message is copied. */
+export function writeMessage(stream: Writable, chunks: readonly Uint8Array[]): void {
+  const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0);
+  const prefix = Buffer.allocUnsafe(prefixBytes);
+  prefix[0] = 0;
+  prefix.writeUInt32BE(sizeBytes, 1);
+  if (sizeBytes < 65_536) stream.write(Buffer.concat([prefix, ...chunks]));
+  else {
+    stream.cork();
+    for (const chunk of [prefix, ...chunks]) stream.write(chunk);
+    stream.uncork();
+  }
 }
 
 /** Splits the chunks of a stream into messages. */

@@ -70,7 +70,8 @@ export interface DataStream {
   /**
    * Sets the only receiver of messages.
    * @param listener Gets each complete message as a view that is valid only during the call. When
-   *   it returns, the bytes count as consumed for flow control.
+   *   it returns, the bytes count as consumed for flow control. A message of 128 KiB or more is
+   *   never overwritten, so it may be retained.
    */
   onMessage(listener: (channel: number, message: Uint8Array) => void): void;
   /** Sets the only listener for channels that the peer closed or that exceeded the send budget. */

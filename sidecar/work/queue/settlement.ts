@@ -54,9 +54,9 @@ export class Settler {
     const hasFailed = lease.startedAtMs !== undefined && lease.isInterrupted !== true;
     if (lease.end === "lapsed" && hasFailed) this.#store.retractFailure(item);
     lease.end = "complete";
-    // Copy the result. It is retained for an hour, and must not pin the buffer that it arrived in.
-    const copy = this.#results.copy(result, 0, result.length);
-    this.#end(item, "done", { run: item.run, kind: "result", result: copy }, nowMs);
+    // The result is retained for an hour, and must not pin other payloads that arrived with it.
+    const retained = this.#results.retain(result, 0, result.length);
+    this.#end(item, "done", { run: item.run, kind: "result", result: retained }, nowMs);
   }
 
   /** Makes the item dead without further attempts. */

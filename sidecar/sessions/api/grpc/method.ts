@@ -17,6 +17,7 @@ export const sessionsMethod: StreamMethod<SessionCommand, SessionEvent> = {
     sessionsRequestCodec,
     (commands) => ({ commands }),
     ({ commands }) => commands,
+    { copies: true },
   ),
   events: batchCodec(
     sessionsResponseCodec,

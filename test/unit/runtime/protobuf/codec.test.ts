@@ -109,7 +109,12 @@ describe.each(compiled)("$typeName", ({ schema, codec }) => {
       fc.property(message, (it) => {
         const bytes = toBinary(schema, it);
         const decoded = codec.decode(bytes);
-        return isSame(codec.encode(it), bytes) && isSame(toBinary(schema, decoded), bytes);
+        const chunks = codec.encodeChunks(it);
+        return (
+          isSame(codec.encode(it), bytes) &&
+          isSame(Buffer.concat(chunks), bytes) &&
+          isSame(toBinary(schema, decoded), bytes)
+        );
       }),
       { numRuns: 200 },
     );

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { SlabAllocator } from "../../../../../runtime/pure/collections/slab-allocator.ts";
+import { segmentBufferBytes } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
 
 describe("SlabAllocator", () => {
   test("returns copies that are independent of the source and of each other", () => {
@@ -38,4 +39,14 @@ describe("SlabAllocator", () => {
     expect([...copy]).toEqual([1, 2, 3]);
     expect(Buffer.isBuffer(copy)).toBe(false);
   });
+});
+
+test("a payload is retained without a copy only if it pins no other data and no reused buffer", () => {
+  const isView = (bufferBytes: number, start: number): boolean => {
+    const source = new Uint8Array(bufferBytes);
+    return new SlabAllocator().retain(source, start, bufferBytes).buffer === source.buffer;
+  };
+  expect(isView(1_000_000, 100)).toBe(true);
+  expect(isView(1_000_000, 10_000)).toBe(false);
+  expect(isView(segmentBufferBytes, 0)).toBe(false);
 });
