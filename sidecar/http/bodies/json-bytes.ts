@@ -23,6 +23,7 @@ export function encodeJson(value: unknown): Buffer {
 /** @param text the output that follows the last of `pieces`. @returns the same, after `value`. */
 function write(value: unknown, text: string, pieces: (string | Uint8Array)[]): string {
   if (typeof value === "string") return text + quoted(value);
+  if (typeof value === "number" && Number.isFinite(value)) return text + String(value);
   if (typeof value !== "object" || value === null) return text + JSON.stringify(value);
   if (value instanceof Uint8Array) {
     pieces.push(text, value);
@@ -38,12 +39,24 @@ function write(value: unknown, text: string, pieces: (string | Uint8Array)[]): s
     return `${text}]`;
   }
   text += "{";
-  for (const [name, member] of Object.entries(value)) {
+  for (const name of Object.keys(value)) {
+    const member: unknown = Reflect.get(value, name);
     if (member === undefined) continue;
-    text = write(member, `${text}${separator}${quoted(name)}:`, pieces);
+    text = write(member, text + separator + labelOf(name), pieces);
     separator = ",";
   }
   return `${text}}`;
+}
+
+/** Responses have only a few dozen different member names. */
+const labels = new Map<string, string>();
+
+function labelOf(name: string): string {
+  let label = labels.get(name);
+  if (label !== undefined) return label;
+  label = `${quoted(name)}:`;
+  if (labels.size < 256) labels.set(name, label);
+  return label;
 }
 
 function quoted(text: string): string {

@@ -14,6 +14,7 @@ export const bytesMediaType = "application/octet-stream";
 
 /** The media type without its parameters, lower case. */
 export function mediaTypeOf(contentType: string): string {
+  if (contentType === jsonMediaType) return contentType;
   return (contentType.split(";", 1)[0] ?? "").trim().toLowerCase();
 }
 
@@ -22,8 +23,10 @@ export function mediaTypeOf(contentType: string): string {
  * @returns the name that it used; undefined if it prefers JSON.
  */
 export function preferredProtobufType(request: FastifyRequest): string | undefined {
+  const { accept = "" } = request.headers;
+  if (!/protobuf/i.test(accept)) return undefined;
   const known = [jsonMediaType, protobufMediaType, registeredProtobufMediaType];
-  const wanted = (request.headers.accept ?? "").split(",").map(mediaTypeOf);
+  const wanted = accept.split(",").map(mediaTypeOf);
   const first = wanted.find((type) => known.includes(type));
   return first === jsonMediaType ? undefined : first;
 }

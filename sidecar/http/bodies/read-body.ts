@@ -6,6 +6,7 @@
  * full. Nobody is refused or evicted for that. The oldest body may always be read to its end, so a
  * burst of large uploads is worked off one after the other.
  */
+import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import { createGunzip, type Gunzip } from "node:zlib";
 import type { FastifyRequest } from "fastify";
@@ -72,6 +73,9 @@ export function readBody(source: Readable, options: ReadOptions): Promise<Buffer
 /** A stream error after reading has finished is irrelevant, and must not crash the process. */
 function ignore(): void {}
 
+/** On these connections all bodies are streamed, so that no pipelined request overtakes another. */
+const streaming = new WeakSet<Socket>();
+
 /**
  * Reads the body of a request, up to the limit of its route. A gzip body is inflated while it is
  * read, so the limit and the budget apply to its inflated size, and a gzip bomb stops at the limit.
@@ -88,6 +92,17 @@ export async function readRequestBody(
   const { raw } = request;
   const gunzip = isGzip(request) ? inflate(raw) : undefined;
   const isSmall = gunzip === undefined && announcedBytes <= apiLimits.uncountedBytes;
+  if (isSmall && !streaming.has(raw.socket)) {
+    // Most bodies arrive with their headers. Node has buffered them after one microtask, and they
+    // need neither listeners nor a timer.
+    await Promise.resolve();
+    if (raw.readableLength === announcedBytes && !streaming.has(raw.socket)) {
+      const body: unknown = raw.read();
+      raw.resume();
+      return Buffer.isBuffer(body) ? body : Buffer.alloc(0);
+    }
+  }
+  streaming.add(raw.socket);
   const holder = isSmall ? undefined : budget.open(limitBytes);
   const timeout = Promise.withResolvers<never>();
   const startTimer = () =>

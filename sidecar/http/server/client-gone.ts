@@ -12,13 +12,22 @@ export function onClientGone({ raw }: FastifyReply, onGone: () => void): void {
   });
 }
 
+/** For each connection, a controller whose call has ended without aborting it. */
+const spareControllers = new WeakMap<Socket, AbortController | undefined>();
+
 /**
- * Creates a controller that aborts when the client disconnects before its response has been sent.
- * Creating a signal takes microseconds, so all waits of a call share one.
+ * Lends a controller that aborts when the client disconnects before its response has been sent.
+ * Creating a signal takes microseconds, so all waits of a call share one, and the connection's next
+ * call reuses it. It must not be used after the response.
  */
 export function untilClientGone(reply: FastifyReply): AbortController {
-  const controller = new AbortController();
+  const { socket } = reply.request.raw;
+  const controller = spareControllers.get(socket) ?? new AbortController();
+  spareControllers.set(socket, undefined);
   onClientGone(reply, () => controller.abort());
+  reply.raw.on("finish", () => {
+    if (!controller.signal.aborted) spareControllers.set(socket, controller);
+  });
   return controller;
 }
 

@@ -129,3 +129,16 @@ test("application/protobuf works for requests and results, in both directions", 
   await socketCall(socketPath, { method, path: complete, headers: { "content-type": type }, body });
   expect(await socketCall(socketPath, { path: "/v1/items/t1", headers })).toMatchObject(expected);
 });
+
+test("a small body does not overtake a pipelined one that arrived in parts", async () => {
+  const { socketPath, add } = await sidecar();
+  const post = (body: string, connection: string) =>
+    `POST ${path} HTTP/1.1\r\nhost: x\r\nconnection: ${connection}\r\nidempotency-key: a\r\n` +
+    `content-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
+  const socket = connect(socketPath);
+  const first = post(jobOf(1), "keep-alive");
+  socket.write(first.slice(0, -1));
+  await add(jobOf(1));
+  socket.write(first.slice(-1) + post(jobOf(2), "close"));
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 202 .*IDEMPOTENCY_CONFLICT/s);
+});
