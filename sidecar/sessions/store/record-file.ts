@@ -21,9 +21,9 @@ import {
   partitionCount,
   partitionOf,
   type RecordStore,
+  retainedUntilMs,
   type SessionRecord,
   type StateStore,
-  sweepDueMs,
   type TermStore,
 } from "./records/index.ts";
 import { distrustState, SavedState } from "./saved-state.ts";
@@ -418,6 +418,11 @@ export class RecordFile<State> implements RecordStore {
     if (errors.length < changes.length) return;
     throw new Error("records cannot be taken out", { cause: errors[0] });
   }
+}
+
+/** `afterSweep` leaves a record unchanged until this time at least, in ms since 1970. */
+function sweepDueMs(record: SessionRecord): number {
+  return record.value === undefined ? retainedUntilMs(record) : record.expiresAtMs;
 }
 
 function storedOf(record: SessionRecord | undefined): Stored {

@@ -86,7 +86,8 @@ async function measureAll(
     progress(`items, pods on ${places}`);
     found.push(await itemsFound(places, items));
   }
-  for (const mode of ["policy", "webhook"] as const) {
+  const hasPolicies = kubectl(["api-resources"]).includes("mutatingadmissionpolicies");
+  for (const mode of hasPolicies ? (["policy", "webhook"] as const) : (["webhook"] as const)) {
     progress(`creation of pods, injection by ${mode}`);
     found.push(await admissionFound(mode, creations));
   }
@@ -187,7 +188,9 @@ function isInjected({ metadata }: ApiObject): boolean {
 }
 
 function isThere(kind: string): boolean {
-  return kubectl(["get", kind, "inject.spillway.dev", "--ignore-not-found"]) !== "";
+  return (
+    kubectl(["get", kind, "inject.spillway.dev", "--ignore-not-found"], { mayFail: true }) !== ""
+  );
 }
 
 async function admissionFound(mode: "policy" | "webhook", count: number): Promise<Found> {

@@ -1,7 +1,7 @@
 /**
  * A sidecar in a pod: from the start of its process to its word that it is ready, which is after
- * its certificate and configuration have come, and what it holds once it has nothing to do. The pods
- * start one at a time.
+ * its certificate and configuration have come, and what it holds once it has nothing to do. The
+ * pods start one at a time.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { sidecarName } from "../../../operator/injection/index.ts";

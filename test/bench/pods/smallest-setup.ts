@@ -1,4 +1,4 @@
-/** What two operators, three relief pods and four sidecars request, and what the example uses idle. */
+/** What two operators, three relief pods and four sidecars request, and what they use when idle. */
 import { setTimeout as delay } from "node:timers/promises";
 import { sidecarName } from "../../../operator/injection/index.ts";
 import { millicores } from "../../../resources/index.ts";

@@ -7,7 +7,6 @@ export { keyHash, mix32 } from "./key-hash.ts";
 export { hashLatin1, partitionCount, partitionOf } from "./partitions.ts";
 export {
   afterSweep,
-  sweepDueMs,
   compareRecords,
   type Entry,
   latestExpiryMs,

@@ -108,11 +108,6 @@ export function afterSweep(record: SessionRecord, nowEpochMs: number): SessionRe
   return retainedUntilMs(tombstone) === untilMs ? tombstone : record;
 }
 
-/** `afterSweep` leaves a record unchanged until this time at least, in ms since 1970. */
-export function sweepDueMs(record: SessionRecord): number {
-  return record.value === undefined ? retainedUntilMs(record) : record.expiresAtMs;
-}
-
 /**
  * Orders records by term, then by version. A touch keeps both, so the later expiry comes next.
  * @returns A positive number if `one` is newer, and 0 if they are equal.

@@ -5,7 +5,7 @@ import { performancePage, performancePicture } from "../../../../tools/pages/per
 function report(bench: string): BenchReport {
   const machine = { cpu: "a CPU", cores: 2, memoryBytes: 1, node: "v24.0.0", kernel: "6.1" };
   const rows = [summarise({ case: "64 in flight", system: bench, unit: "items/s" }, [3, 1, 2])];
-  return { bench, size: "real", machine, rows, ratios: [ratio("items", 7, ">= 6")] };
+  return { bench, size: "real", commit: "abc", machine, rows, ratios: [ratio("items", 7, ">= 6")] };
 }
 
 describe("the performance page", () => {
