@@ -8,6 +8,12 @@ const entryOverheadBytes = 512;
 /** The memory of a `Uint8Array`, without its bytes. */
 const viewOverheadBytes = 128;
 
+/**
+ * Outcomes beyond the count limit are evicted together, once they exceed this share of it or none
+ * has come for this long. Otherwise each would cause a tick, and a round trip to the backup.
+ */
+const evictionBatch = { share: 0.01, delayMs: 1_000 } as const;
+
 /** A dead item, which can still be redriven or discarded. */
 interface DeadEntry {
   readonly outcomeNumber: number;
@@ -36,6 +42,7 @@ export class OutcomeLog {
   #strippedThrough = 0;
   #dropped = 0;
   #overflowAtMs = -Infinity;
+  #batchDueAtMs = -Infinity;
 
   /** The number of entries that were evicted by a limit. */
   get dropped(): number {
@@ -72,6 +79,7 @@ export class OutcomeLog {
     this.#entries.push(
       known instanceof EndedItem ? known : { outcomeNumber, item: known, atMs: nowMs },
     );
+    if (known instanceof EndedItem) this.#batchDueAtMs = nowMs + evictionBatch.delayMs;
     this.#live += 1;
     this.#bytes += sizeOf(known);
     this.#excerptBytes += excerptSizeOf(known);
@@ -99,6 +107,7 @@ export class OutcomeLog {
    * @returns their items, oldest first.
    */
   trim(limits: Omit<DemandSettings["retention"], "keys">, nowMs: number): readonly KnownItem[] {
+    if (this.#isBatching(limits) && nowMs < this.nextDeadlineMs(limits)) return noItems;
     let out: KnownItem[] | undefined;
     for (;;) {
       const entry = this.#head();
@@ -141,11 +150,13 @@ export class OutcomeLog {
     return out;
   }
 
-  /** When `trim` is next needed: at once, when the oldest entry gets too old, or never. */
+  /** When `trim` is next needed, or Infinity. */
   nextDeadlineMs(limits: Omit<DemandSettings["retention"], "keys">): number {
     const entry = this.#head();
     if (entry === undefined) return Infinity;
-    return this.#exceeds(limits) ? entry.atMs : entry.atMs + limits.maxAgeMs;
+    const expiresAtMs = entry.atMs + limits.maxAgeMs;
+    if (!this.#exceeds(limits)) return expiresAtMs;
+    return this.#isBatching(limits) ? Math.min(expiresAtMs, this.#batchDueAtMs) : entry.atMs;
   }
 
   /** Up to `limit` items whose outcome number is above `after`, oldest first. */
@@ -157,6 +168,12 @@ export class OutcomeLog {
       if (isLive(entry)) out.push(itemOf(entry));
     }
     return out;
+  }
+
+  /** Whether an excess may wait. That of dead items never does. */
+  #isBatching({ maxItems, maxBytes }: Omit<DemandSettings["retention"], "keys">): boolean {
+    const isSlight = this.#live < maxItems * (1 + evictionBatch.share) && this.#bytes <= maxBytes;
+    return isSlight && this.#batchDueAtMs > -Infinity;
   }
 
   #exceeds(limits: Omit<DemandSettings["retention"], "keys">): boolean {

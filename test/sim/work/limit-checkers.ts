@@ -163,7 +163,7 @@ export class Bounds implements Watcher {
     const fresh = turn.effects.filter((effect) => effect.type === "outcome").length;
     this.#most(demand.id, "dead letters", counts.dead, deadLetter.maxItems + fresh);
     const kept = counts.done + counts.cancelled + counts.expired;
-    this.#most(demand.id, "outcomes", kept, retention.maxItems + fresh);
+    this.#most(demand.id, "outcomes", kept, Math.floor(1.01 * retention.maxItems) + fresh);
   }
 
   afterCapability(capability: ObservedCapability, _turn: CapabilityTurn, nowMs: number): void {

@@ -43,6 +43,21 @@ test("excerpts displace no outcome: the oldest go first, from the replicas too",
   expect(rig.queue.record(8, 0)).toMatchObject({ fairnessKey: undefined, request: { length: 0 } });
 });
 
+test("outcomes beyond maxItems are evicted together: at 1 % more, or after a quiet second", () => {
+  const rig = new DemandRig({ retention: { maxItems: 250 } });
+  const worker = rig.provider("worker", 300);
+  const counts = Array.from({ length: 254 }, () => {
+    rig.add();
+    worker.complete();
+    rig.queue.advance(rig.nowMs);
+    return rig.queue.itemCount;
+  });
+  expect(counts.slice(-5)).toEqual([250, 251, 252, 250, 251]);
+  expect(rig.queue.nextDeadlineMs()).toBeLessThanOrEqual(rig.nowMs + 1_000);
+  rig.queue.advance(rig.nowMs + 1_000);
+  expect(rig.queue.itemCount).toBe(250);
+});
+
 test("a queue that is short of memory drops all excerpts before any outcome", () => {
   const rig = new DemandRig();
   const sequences = finish(rig, 5);
