@@ -68,17 +68,19 @@ export function readRecords(from: WireReader, end: number): pb.Records {
 
 export function writeRecord(to: WireWriter, it: Init<pb.Record>): number {
   const end = to.size;
+  if (it.hasSameRequest !== undefined && it.hasSameRequest !== false) to.bool(24, it.hasSameRequest);
   if (it.item !== undefined) to.uint32(18, writeItem(to, it.item));
   if (it.sequence !== undefined && it.sequence !== 0n) to.uint64(8, it.sequence);
   return to.size - end;
 }
 
 export function readRecord(from: WireReader, end: number): pb.Record {
-  from.count(2);
-  const it: pb.Record = { $typeName: "spillway.queues.v1.Record", sequence: 0n, item: undefined };
+  from.count(3);
+  const it: pb.Record = { $typeName: "spillway.queues.v1.Record", sequence: 0n, item: undefined, hasSameRequest: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.sequence = from.uint64(); break;
     case 18: it.item = readItem(from, from.end()); break;
+    case 24: it.hasSameRequest = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

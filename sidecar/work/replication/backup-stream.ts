@@ -2,14 +2,16 @@
  * The primary's stream to one pod, which fills its replica and then keeps it up to date. replica.ts
  * is the other end.
  *
- * Each changed item is sent as a complete record, as it is when its message leaves. So an item that
- * changes again while it waits is sent once.
+ * Each changed item is sent as one record, as it is when its message leaves. So an item that
+ * changes again while it waits is sent once. A large request goes only with its first record.
  */
 import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Changes, Version } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import type { Member, QueueVersion } from "../../terms/queue-term.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import { countErrorChars } from "../items/item-attempts.ts";
+import { maxExcerptBytes } from "../core/limits.ts";
 import { recordAt } from "./replica-log.ts";
 
 /** The limits of one message. A single larger record gets a message of its own. */
@@ -28,6 +30,8 @@ const maxInFlightMessages = 2;
 const recordOverheadBytes = 200;
 /** The maximum UTF-8 size of one UTF-16 code unit. */
 const maxBytesPerChar = 3;
+
+const noBytes = new Uint8Array(0);
 
 export type StreamPhase =
   /** The queue's records are being sent, and nothing waits for this pod. */
@@ -55,6 +59,8 @@ export class BackupStream {
   confirmedTick = -1;
   /** The changed items that are not sent yet, in the order of their first change. */
   readonly #unsent: Set<number>;
+  /** The large request in the last record that was sent for a sequence. */
+  readonly #sentRequests = new ChurnMap<number, Uint8Array>();
   /** How many of the records that the queue had at the start are not sent yet. */
   #unfilled: number;
   readonly #base: Version | undefined;
@@ -171,6 +177,9 @@ export class BackupStream {
       if (records.length >= messageLimits.records || bytes >= messageLimits.bytes) break;
       const record = recordAt(queue, sequence, nowMs);
       const { item } = record;
+      const request = item?.request ?? noBytes;
+      record.hasSameRequest = this.#sentRequests.get(sequence) === request;
+      if (item !== undefined && record.hasSameRequest) item.request = noBytes;
       const result = item?.outcome?.kind;
       const sizeBytes =
         recordOverheadBytes +
@@ -179,6 +188,8 @@ export class BackupStream {
       // A large record is sent alone, or the message could exceed the size limit.
       if (records.length > 0 && bytes + sizeBytes > messageLimits.bytes) break;
       records.push(record);
+      if (request.length > maxExcerptBytes) this.#sentRequests.set(sequence, request);
+      else this.#sentRequests.delete(sequence);
       this.#unsent.delete(sequence);
       bytes += sizeBytes;
     }

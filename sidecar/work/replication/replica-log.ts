@@ -42,7 +42,12 @@ const maxWriters = 32;
 /** The current record for a sequence. Without an item, it is a deletion. */
 export function recordAt(queue: DemandQueue, sequence: number, nowMs: number): QueueRecord {
   const item = queue.record(sequence, nowMs);
-  return { $typeName: "spillway.queues.v1.Record", sequence: BigInt(sequence), item };
+  return {
+    $typeName: "spillway.queues.v1.Record",
+    sequence: BigInt(sequence),
+    item,
+    hasSameRequest: false,
+  };
 }
 
 /** An item as a replica has it. The durations in its record count from `recordedAtMs`. */

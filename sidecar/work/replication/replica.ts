@@ -129,11 +129,12 @@ export class Replica {
   #apply(stream: Stream, state: ReplicaState | undefined): void {
     const isFill = stream.items !== this.#snapshot?.items;
     if (!isFill && state === undefined) return;
-    const staged = stream.staged.splice(0);
-    for (const { records, atMs } of staged) storeRecords(stream.items, records, atMs);
+    const stored = stream.staged
+      .splice(0)
+      .map((it) => storeRecords(stream.items, it.records, it.atMs));
     if (state !== undefined) this.#snapshot = { ...state, items: stream.items };
     if (this.#log === undefined) return;
-    const records = staged.flatMap((it) => it.records);
+    const records = stored.flat();
     if (isFill) this.#log.write(stream.index === 1 ? "newFill" : "fill", records, state);
     else if (records.length > 0) this.#log.write("change", records, state);
   }
@@ -156,14 +157,21 @@ function restore(queue: DemandQueue, snapshot: Snapshot, hasLeases: boolean, now
   queue.restore(records, snapshot.numbers, nowMs);
 }
 
-/** Applies changed and deleted records to the items of a replica, which are indexed by sequence. */
+/**
+ * Applies changed and deleted records to the items of a replica, which are indexed by sequence.
+ * @returns the records, each with its request.
+ */
 function storeRecords(
   items: Map<number, TimedRecord>,
   records: Records["records"],
   nowMs: number,
-): void {
-  for (const { sequence, item: record } of records) {
-    if (record === undefined) items.delete(Number(sequence));
-    else items.set(Number(sequence), { record, recordedAtMs: nowMs });
-  }
+): Records["records"] {
+  return records.map((sent) => {
+    const sequence = Number(sent.sequence);
+    const request = sent.hasSameRequest ? items.get(sequence)?.record.request : undefined;
+    const record = sent.item && request ? { ...sent.item, request } : sent.item;
+    if (record === undefined) items.delete(sequence);
+    else items.set(sequence, { record, recordedAtMs: nowMs });
+    return request === undefined ? sent : { ...sent, item: record, hasSameRequest: false };
+  });
 }

@@ -195,6 +195,18 @@ describe("backups", () => {
     expect(rig.all("reply")).toHaveLength(2_002);
   });
 
+  test("each large request is sent once, and the next primary has the latest", () => {
+    const rig = new PodsRig();
+    for (const sizeBytes of [5_000, 6_000]) rig.add("a", { uniqueKey: "cart" }, sizeBytes);
+    const { say, leases } = work(rig, 1);
+    say({ case: "release", value: { lease: leases[0] } });
+    const records = changesOf(rig).flatMap((it) => it.records?.records ?? []);
+    const items = records.filter((it) => it.sequence === leases[0]?.sequence);
+    expect(items.map(({ item }) => item?.request.length)).toEqual([5_000, 6_000, 0, 0]);
+    rig.set("ended", "a");
+    expect(rig.queue.details(Number(leases[0]?.sequence), 0)?.request).toHaveLength(6_000);
+  });
+
   test("a proposed backup takes over even if the authority never got the proposal", () => {
     const rig = new PodsRig();
     rig.add("a");
