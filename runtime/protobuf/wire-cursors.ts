@@ -77,7 +77,13 @@ export class WireWriter {
   uint64(tag: number, value: bigint): void {
     const rounded = Number(value);
     if (rounded >>> 0 === rounded) this.#varint(rounded);
-    else if (BigInt.asUintN(64, value) !== value) throw new RangeError(`${value} is not a uint64`);
+    else if (rounded > 0 && rounded <= Number.MAX_SAFE_INTEGER) {
+      // Every lease in a record has such a number, and arithmetic on a bigint allocates.
+      this.#varint(Math.floor(rounded / 2 ** 28));
+      const at = this.#take(4);
+      for (let it = 0; it < 4; it++) this.#buffer[at + it] = (rounded >>> (7 * it)) | 0x80;
+    } else if (BigInt.asUintN(64, value) !== value)
+      throw new RangeError(`${value} is not a uint64`);
     else {
       const bytes: number[] = [];
       let rest = value;

@@ -170,7 +170,7 @@ function rejectIfInvalid(
 function fulfillPull(state: CapabilityState, pull: WaitingPull, nowMs: number): void {
   state.pulls.remove(pull.call);
   const leases = state.parked.splice(0, pull.max);
-  const items = leases.flatMap(({ item }) => item ?? []);
+  const items = leases.map(({ item }) => item).filter((it) => it !== undefined);
   for (const lease of leases) start(state, lease, pull.presence, nowMs);
   linger(state, pull.max - leases.length, nowMs);
   state.reply(pull.call, { kind: "pulled", items });

@@ -41,7 +41,8 @@ export class UncommittedEffects<Effect extends HeldEffect = DemandEffect> {
       tick <= committed.tick && write <= committed.write;
     const firstHeld = this.#ticks.findIndex((it) => !isReady(it));
     const ready = this.#ticks.splice(0, firstHeld === -1 ? Infinity : firstHeld);
-    const effects = ready.flatMap((it) => it.effects);
+    const effects: Effect[] = [];
+    for (const tick of ready) for (const effect of tick.effects) effects.push(effect);
     this.#count(effects, -1);
     return effects;
   }

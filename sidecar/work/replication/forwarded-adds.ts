@@ -177,29 +177,33 @@ export class ForwardedAdds {
 
 function addInput(add: ForwardedAdd, call: number, refusal: WorkRefusal | undefined): DemandInput {
   const { request, ticket, contractTag, producerId, confirmedThrough, isRepeat } = add;
-  const { idempotencyKey, orderingKey, priority, delayMs, deadlineMs, traceparent } = add;
   const options = {
     origin: { producerId, number: add.addNumber, confirmedThrough, isRepeat },
-    ...(idempotencyKey !== undefined && { idempotencyKey }),
-    ...(orderingKey !== undefined && { orderingKey }),
-    ...(priority !== undefined && { priority }),
-    ...(delayMs !== undefined && { delayMs }),
-    ...(add.runAtEpochMs !== undefined && { runAtEpochMs: add.runAtEpochMs }),
-    ...(deadlineMs !== undefined && { deadlineMs }),
-    ...(traceparent !== undefined && { traceparent }),
-    ...(add.fairnessKey !== undefined && { fairnessKey: add.fairnessKey }),
-    ...(add.uniqueKey !== undefined && { uniqueKey: add.uniqueKey }),
-    ...(add.submitter !== undefined && { submitter: add.submitter }),
+    idempotencyKey: add.idempotencyKey,
+    orderingKey: add.orderingKey,
+    fairnessKey: add.fairnessKey,
+    uniqueKey: add.uniqueKey,
+    priority: add.priority,
+    delayMs: add.delayMs,
+    runAtEpochMs: add.runAtEpochMs,
+    deadlineMs: add.deadlineMs,
+    traceparent: add.traceparent,
+    submitter: add.submitter,
   };
-  const input = { type: "add", call, request, options, ticket, contractTag } as const;
-  return refusal === undefined ? input : { ...input, refusal };
+  return { type: "add", call, request, options, ticket, contractTag, refusal };
 }
 
 function takeResults(sender: Sender, nowMs: number): Outgoing[] {
   const { nodeId: to, round, unacknowledged } = sender;
   const message = (part: Partial<Results>): Outgoing => {
-    const empty = { adds: [], ended: [], unacknowledged: [], endsUnacknowledged: false };
-    const value: Results = { $typeName: "spillway.queues.v1.Results", round, ...empty, ...part };
+    const value: Results = {
+      $typeName: "spillway.queues.v1.Results",
+      round,
+      adds: part.adds ?? [],
+      ended: part.ended ?? [],
+      unacknowledged: part.unacknowledged ?? [],
+      endsUnacknowledged: part.endsUnacknowledged ?? false,
+    };
     return { type: "sendToPod", to, kind: { case: "results", value } };
   };
   const adds = inMessages(sender.adds, ({ refusal }) => refusal?.detail.length ?? 0);

@@ -98,7 +98,8 @@ export class Forwarder {
       return;
     }
     this.#lastNumber += 1;
-    const { origin, ...sent } = refusal === undefined ? options : { origin: options.origin };
+    const { origin } = options;
+    const sent: typeof options = refusal === undefined ? options : {};
     const message: ForwardedAdd = {
       $typeName: "spillway.queues.v1.ForwardedAdd",
       number: this.#lastNumber,
@@ -110,7 +111,16 @@ export class Forwarder {
       confirmedThrough: origin?.confirmedThrough ?? this.#confirmedThrough,
       isRepeat: origin?.isRepeat ?? false,
       isLookup: refusal !== undefined,
-      ...sent,
+      idempotencyKey: sent.idempotencyKey,
+      orderingKey: sent.orderingKey,
+      fairnessKey: sent.fairnessKey,
+      uniqueKey: sent.uniqueKey,
+      priority: sent.priority,
+      delayMs: sent.delayMs,
+      runAtEpochMs: sent.runAtEpochMs,
+      deadlineMs: sent.deadlineMs,
+      traceparent: sent.traceparent,
+      submitter: sent.submitter,
     };
     const pending = { call, message, refusal, timeoutAtMs: nowMs + responseTimeoutMs };
     this.#pending.set(message.number, pending);

@@ -175,9 +175,11 @@ export class Primary {
   flush(nowMs: number, due?: Heartbeat): PrimaryEffect[] {
     const heartbeat = due && { isQuiescent: due.isQuiescent && this.#isIdle(nowMs) };
     this.#isCalm = heartbeat?.isQuiescent ?? this.#isCalm;
-    const messages = this.#streams.flatMap((stream) =>
-      stream.flush(this.queue, this.version, { nowMs, heartbeat }).map(changesTo(stream)),
-    );
+    const messages: Outgoing[] = [];
+    for (const stream of this.#streams) {
+      const changes = stream.flush(this.queue, this.version, { nowMs, heartbeat });
+      messages.push(...changes.map(changesTo(stream)));
+    }
     const isDiskless = this.#isGroupOfOne && this.#log?.hasFailed === true;
     const write = isDiskless ? Infinity : (this.#log?.finishedWrite ?? 0);
     const released = this.#uncommitted.release({ tick: this.#committedTick, write });

@@ -56,7 +56,11 @@ const uint32 = fc.oneof(fc.nat(3), fc.nat(2 ** 32 - 1));
 const sizes = fc.constantFrom(0, 1, 120, 127, 128, 2_048, 2_049, 16_384, 70_000);
 const scalars: Partial<Record<ScalarType, fc.Arbitrary<unknown>>> = {
   [ScalarType.UINT32]: uint32,
-  [ScalarType.UINT64]: fc.oneof(uint32.map(BigInt), fc.bigInt(0n, 2n ** 64n - 1n)),
+  [ScalarType.UINT64]: fc.oneof(
+    uint32.map(BigInt),
+    fc.bigInt(0n, 2n ** 53n),
+    fc.bigInt(0n, 2n ** 64n - 1n),
+  ),
   [ScalarType.SFIXED32]: fc.integer(),
   [ScalarType.BOOL]: fc.boolean(),
   [ScalarType.DOUBLE]: fc.double().filter((it) => !Object.is(it, -0)),
