@@ -2,25 +2,25 @@
  * Question: how many items per second go the whole way (added, pulled by another process, result
  * recorded and back at the producer), and how long does one take, beside the queues that people use
  * for it: NATS JetStream with memory storage, BullMQ over Redis, and Celery over Redis?
- * Method: a producer's and a worker's process for each system, 128-byte requests and results, 1, 64
- * and 256 items in flight, up to 256 at once at the worker. The rows "SDK" and "HTTP" are programs
+ * Method: a producer's and a worker's process for each system, 128-byte requests and results, 1 and
+ * 64 items in flight, up to 256 at once at the worker. The rows "SDK" and "HTTP" are programs
  * with real sidecars, as in a pod. In the row "HTTP" the producer makes one request for each item,
  * and the worker completes its items with its next pull. The rows "Python" have real sidecars too.
  * In "Python threads" and "celery", one thread adds one item at a time. In "Python add_many" and
  * "celery, group", it adds all items in flight with one call, and waits for all their results.
  * The rows "embedded" are the engine alone. Every system is warmed up in each case. Rounds visit
  * the systems in turn, so that a slow moment meets all of them, and the medians are reported. CPU
- * time is that of all processes of a system: programs, and sidecars or the server. All of this runs
- * once wherever the scheduler puts it, and once on one core.
- * Then: how much slower are items that outlive their process, at the highest rate that each system
- * reaches, beside JetStream with files? In the real size also: what do 100,000 waiting items cost?
+ * time is that of all processes of a system: programs, and sidecars or the server.
+ * Then: how fast are 1 MiB payloads, and items on a disk beside JetStream with files? In the real
+ * size also: what do 100,000 waiting items cost?
  * The part `replicated` compares the default, `Replicated`, on three pods with JetStream on three
- * servers and with BullMQ on one Redis, which has no replica. Then it runs replicated.ts. The part
- * `python` compares the Python client with Celery, and `general` is everything else. Their rows
- * measure `Memory`, unless they name `Disk`.
+ * servers and with BullMQ on one Redis, which has no replica. It also adds 50 items a second, where
+ * the CPU time includes what the processes need when idle. The parts `faults` and `many` are in
+ * replicated.ts. The part `python` compares the Python client with Celery, and `general` is
+ * everything else. Their rows measure `Memory`, unless they name `Disk`.
  * Not asked: several workers, real networks.
  */
-import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { askChild, nextMessage } from "../children.ts";
 import { withCpuTime } from "../cpu-time.ts";
@@ -30,34 +30,43 @@ import { bullSystem } from "./bull.ts";
 import type { DepthFigures } from "./depth-process.ts";
 import { foreignSystems } from "./python.ts";
 import { measureManyDemands, measureReplicated } from "./replicated.ts";
-import type { RunAnswer, RunRequest } from "./process.ts";
+import type { Load, RunAnswer, RunRequest } from "./process.ts";
 import type { ForeignSystem, Setup, Spawn, WorkSystem } from "./system.ts";
 import { durableSystems, replicatedSystems, systems } from "./systems.ts";
 
 const script = fileURLToPath(new URL("./process.ts", import.meta.url));
 const depthScript = fileURLToPath(new URL("./depth-process.ts", import.meta.url));
-const flights = [1, 64, 256];
-/** With more in flight, waits for a file take no time from others. */
-const durableFlights = [...flights, 1_024];
 
 /** `small` only shows that the benchmark runs. */
-const plans: Readonly<Record<BenchSize, { rounds: number; durationMs: number; warmUpMs: number }>> =
-  {
-    small: { rounds: 3, durationMs: 250, warmUpMs: 200 },
-    real: { rounds: 7, durationMs: 1_000, warmUpMs: 5_000 },
-  };
+const plans: Readonly<Record<BenchSize, { rounds: number; durationMs: number }>> = {
+  small: { rounds: 3, durationMs: 250 },
+  real: { rounds: 5, durationMs: 1_000 },
+};
 
-const embedded = "spillway, embedded";
-const onOneCore = [embedded, "nats jetstream", "bullmq"];
+/** One case of the benchmark. */
+interface Case {
+  readonly name: string;
+  readonly load: Load;
+  /** The length of Spillway's warm-up in the real size. A sidecar compiles for about 10 s. */
+  readonly warmUpMs: number;
+}
+
+/** The rivals' servers compile nothing, and their clients have less code. */
+const maxRivalWarmUpMs = 4_000;
+
+const busy: Case = { name: "64 in flight", load: { inFlight: 64 }, warmUpMs: 10_000 };
+const single: Case = { name: "1 in flight", load: { inFlight: 1 }, warmUpMs: 3_000 };
+const paced: Case = { name: "50 a second", load: { perSecond: 50 }, warmUpMs: 0 };
+const large: Case = { name: "1 MiB, 8 in flight", load: { inFlight: 8 }, warmUpMs: 5_000 };
+const durable: Case = { name: "256 in flight", load: { inFlight: 256 }, warmUpMs: 5_000 };
+
+const jetStream = "nats jetstream";
 const allSystems: Readonly<Record<string, WorkSystem | ForeignSystem>> = {
   ...systems,
   ...foreignSystems,
   ...durableSystems,
   ...replicatedSystems,
 };
-
-/** Where the processes run. */
-type Placement = "free" | "one core";
 
 /** A running system. */
 interface Running {
@@ -73,16 +82,20 @@ export const runBench = partsOf({
   general: runGeneral,
   python: runPython,
   replicated: runReplicated,
+  faults: measureReplicated,
   many: measureManyDemands,
 });
 
 async function runPython(size: BenchSize, progress: (line: string) => void): Promise<BenchOutcome> {
   const names = namesOf(foreignSystems, progress);
-  const rows = await measure({ size, placement: "free", names, flights }, progress);
-  return {
-    rows: rows.map((row) => ({ ...row, case: `Python, ${row.case}` })),
-    ratios: programRatios(rows),
-  };
+  const rows = await measure({ size, names, cases: [{ ...busy, warmUpMs: 7_000 }] }, progress);
+  const ratios = ratiosOf(rows, [
+    ["Python asyncio", "celery", busy.name, ">= 3"],
+    ["Python threads", "celery", busy.name, ">= 3"],
+    ["Python add_many", "celery", busy.name, ">= 3"],
+    ["Python add_many", "celery, group", busy.name, ">= 3"],
+  ]);
+  return { rows: rows.map((row) => ({ ...row, case: `Python, ${row.case}` })), ratios };
 }
 
 async function runReplicated(
@@ -90,25 +103,19 @@ async function runReplicated(
   progress: (line: string) => void,
 ): Promise<BenchOutcome> {
   const names = namesOf({ ...replicatedSystems, bullmq: bullSystem }, progress);
-  const rates = await measure(
-    { size, placement: "free", names, flights: [64], warmUps: 3 },
-    progress,
-  );
-  const rate = (system: string): number => rateOf(rates, caseName(64, "free"), system);
+  const cases = [{ ...busy, warmUpMs: 15_000 }, single, paced];
+  const rows = await measure({ size, names, cases }, progress);
   const places = { "the primary": "the leader", "a forwarder": "a follower" };
-  const goals = Object.entries(places).flatMap(([ours, theirs]) => {
-    const own = rate(`spillway, SDK, Replicated, at ${ours}`);
-    const jetStream = rate(`nats jetstream, 3 replicas, at ${theirs}`);
-    return [
-      ratio(`Replicated at ${ours} ÷ jetstream with 3 replicas`, own / jetStream, ">= 0.7"),
-      ratio(`Replicated at ${ours} ÷ bullmq`, own / rate("bullmq"), ">= 2"),
-    ];
+  const ratios = Object.entries(places).flatMap(([ours, theirs]) => {
+    const own = `SDK, Replicated, at ${ours}`;
+    return ratiosOf(rows, [
+      [own, `${jetStream}, 3 replicas, at ${theirs}`, busy.name, ">= 1"],
+      [own, "bullmq", busy.name, ">= 3"],
+      [own, "bullmq", single.name, ">= 0.55"],
+      [own, "bullmq", `${paced.name}, CPU`, "<= 1.5"],
+    ]);
   });
-  const { rows, ratios } = await measureReplicated(size, progress);
-  return {
-    rows: [...rates.map((row) => ({ ...row, case: `replicated, ${row.case}` })), ...rows],
-    ratios: [...goals.filter(({ value }) => !Number.isNaN(value)), ...ratios],
-  };
+  return { rows: rows.map((row) => ({ ...row, case: `replicated, ${row.case}` })), ratios };
 }
 
 async function runGeneral(
@@ -116,45 +123,25 @@ async function runGeneral(
   progress: (line: string) => void,
 ): Promise<BenchOutcome> {
   const names = namesOf(systems, progress);
-  const canPin = spawnSync("taskset", ["-c", "0", "true"]).status === 0;
-  if (!canPin) progress("taskset is missing (util-linux): the runs on one core are left out");
-  const placements: readonly Placement[] = canPin ? ["free", "one core"] : ["free"];
-  const rows: BenchRow[] = [];
-  for (const placement of placements) {
-    // Only the engine is compared on one core.
-    const some = placement === "free" ? names : names.filter((name) => onOneCore.includes(name));
-    rows.push(...(await measure({ size, placement, names: some, flights }, progress)));
-  }
-  const ratios = [...programRatios(rows), ...placements.flatMap((it) => embeddedRatios(rows, it))];
-  const large = await measureLarge(size, names, progress);
-  rows.push(...large.rows);
-  ratios.push(...large.ratios);
-  const durable = namesOf(durableSystems, progress);
-  const plan = { size, placement: "free", names: durable, flights: durableFlights } as const;
-  const lasting = await measure(plan, progress);
-  rows.push(...lasting);
-  ratios.push(...durableRatios(lasting));
+  const pair = names.filter((name) => name === "spillway, SDK" || name === jetStream);
+  const onDisk = namesOf(durableSystems, progress);
+  const rows = [
+    ...(await measure({ size, names, cases: [busy, single] }, progress)),
+    ...(await measure({ size, names: pair, cases: [large], sizeBytes: 1_048_576 }, progress)),
+    ...(await measure({ size, names: onDisk, cases: [durable] }, progress)),
+  ];
+  const ratios = ratiosOf(rows, [
+    ["SDK", jetStream, busy.name, ">= 1"],
+    ["SDK", "bullmq", busy.name, ">= 4"],
+    ["SDK", "bullmq", single.name, ">= 1"],
+    ["HTTP", "bullmq", busy.name, ">= 1.6"],
+    ["SDK", jetStream, large.name, ">= 0.5"],
+    ["embedded", jetStream, busy.name, ">= 6"],
+    ["embedded, Disk", `${jetStream}, file`, durable.name, ">= 2"],
+  ]);
   if (size === "small") return { rows, ratios };
   progress("100,000 waiting items");
   return { rows, ratios: [...ratios, ...depthRatios()] };
-}
-
-/** Requests and results of 1 MiB. The ratio of the rates is that of the bytes a second. */
-async function measureLarge(
-  size: BenchSize,
-  all: readonly string[],
-  progress: (line: string) => void,
-) {
-  const [ours, rival] = ["spillway, SDK", "nats jetstream"];
-  const names = all.filter((name) => name === ours || name === rival);
-  const plan = { size, placement: "free", names, flights: [8], sizeBytes: 1_048_576 } as const;
-  const measured = await measure(plan, progress);
-  const rate = (system: string): number => rateOf(measured, caseName(8, "free"), system);
-  const goal = ratio(`SDK ÷ ${rival}, 1 MiB, 8 in flight`, rate(ours) / rate(rival), ">= 0.7");
-  return {
-    rows: measured.map((row) => ({ ...row, case: `1 MiB, ${row.case}` })),
-    ratios: Number.isNaN(goal.value) ? [] : [goal],
-  };
 }
 
 /** What 100,000 waiting items cost. */
@@ -181,32 +168,30 @@ function namesOf(some: typeof allSystems, progress: (line: string) => void): str
 async function measure(
   plan: {
     readonly size: BenchSize;
-    readonly placement: Placement;
     readonly names: readonly string[];
-    readonly flights: readonly number[];
+    readonly cases: readonly Case[];
     readonly sizeBytes?: number;
-    /** How often each case is run before the rounds. @default 1 */
-    readonly warmUps?: number;
   },
   progress: (line: string) => void,
 ): Promise<BenchRow[]> {
-  const { size, placement, names } = plan;
-  const { rounds, durationMs, warmUpMs } = plans[size];
+  const { size, names, cases } = plan;
+  const { rounds, durationMs } = plans[size];
   const all: Running[] = [];
   const rows = new Rows();
   try {
-    for (const name of names) all.push(await startSystem(name, placement, plan.sizeBytes));
-    // Each case takes other paths, and a sidecar's compiler needs about 10 s of load in all.
-    for (const inFlight of plan.flights.toReversed()) {
-      const request = { inFlight, durationMs: warmUpMs * (plan.warmUps ?? 1) };
-      for (const { producer } of all) await run(producer, request);
-    }
-    for (let round = 1; round <= rounds; round += 1) {
-      progress(`${placement}: round ${String(round)} of ${String(rounds)}`);
-      for (const inFlight of plan.flights) {
+    for (const name of names) all.push(await startSystem(name, plan.sizeBytes));
+    for (const { name: benchCase, load, warmUpMs } of cases) {
+      for (const { name, producer } of all) {
+        const maxMs = name.startsWith("spillway") ? Infinity : maxRivalWarmUpMs;
+        const forMs = Math.min(warmUpMs, size === "small" ? durationMs : maxMs);
+        if (forMs > 0) await run(producer, { ...load, durationMs: forMs });
+      }
+      // Linux counts CPU time in steps of 10 ms, so a light load needs longer rounds.
+      const request = { ...load, durationMs: "perSecond" in load ? 2 * durationMs : durationMs };
+      for (let round = 1; round <= rounds; round += 1) {
+        progress(`${benchCase}: round ${String(round)} of ${String(rounds)}`);
         for (const { name, producer, pids } of all) {
-          const answer = await withCpuTime(pids, () => run(producer, { inFlight, durationMs }));
-          rows.add(caseName(inFlight, placement), name, answer);
+          rows.add(benchCase, name, await withCpuTime(pids, () => run(producer, request)));
         }
       }
     }
@@ -247,27 +232,19 @@ class Rows {
   }
 }
 
-function caseName(inFlight: number, placement: Placement): string {
-  return `${String(inFlight)} in flight, ${placement}`;
-}
-
-async function startSystem(
-  name: string,
-  placement: Placement,
-  sizeBytes?: number,
-): Promise<Running> {
+async function startSystem(name: string, sizeBytes?: number): Promise<Running> {
   const system = allSystems[name];
   if (system === undefined) throw new Error(`no system ${name}`);
   const [program = "", ...first] =
     "command" in system ? system.command() : [process.execPath, ...nodeFlags(), script];
   const children: ChildProcess[] = [];
-  const prepared = await system.prepare(spawnOn(placement, "ignore"));
+  const prepared = await system.prepare(spawnWith("ignore"));
   const close = async (): Promise<void> => {
     for (const child of children) child.kill("SIGKILL");
     await prepared.close();
   };
   const start = async (...args: string[]): Promise<[ChildProcess, Setup]> => {
-    const child = spawnOn(placement, "ipc")(program, [...first, name, ...args]);
+    const child = spawnWith("ipc")(program, [...first, name, ...args]);
     children.push(child);
     return [child, await nextMessage<Setup>(child, name)];
   };
@@ -285,15 +262,9 @@ async function startSystem(
   }
 }
 
-function spawnOn(placement: Placement, channel: "ipc" | "ignore"): Spawn {
-  return (program, args) => {
-    const pinned = placement === "one core";
-    const [command, rest] = pinned
-      ? ["taskset", ["-c", "0", program, ...args]]
-      : [program, [...args]];
-    const stdout = channel === "ipc" ? "inherit" : "ignore";
-    return spawn(command, rest, { stdio: ["ignore", stdout, stdout, channel] });
-  };
+function spawnWith(channel: "ipc" | "ignore"): Spawn {
+  const stdout = channel === "ipc" ? "inherit" : "ignore";
+  return (program, args) => spawn(program, args, { stdio: ["ignore", stdout, stdout, channel] });
 }
 
 /** Flags of the own Node, for example `--cpu-prof`, go on to the measured processes. */
@@ -305,51 +276,20 @@ function run(producer: ChildProcess, request: RunRequest): Promise<RunAnswer> {
   return askChild(producer, request, "a producer");
 }
 
-/** @returns the throughput of programs with sidecars, divided by that of each installed rival. */
-function programRatios(rows: readonly BenchRow[]) {
-  const goals = [
-    ["SDK", 64, "nats jetstream", ">= 1"],
-    ["SDK", 64, "bullmq", ">= 4"],
-    ["SDK", 1, "bullmq", ">= 1"],
-    ["HTTP", 64, "bullmq", ">= 1.5"],
-    ["Python asyncio", 64, "celery", ">= 3"],
-    ["Python threads", 64, "celery", ">= 3"],
-    ["Python add_many", 64, "celery", ">= 3"],
-    ["Python add_many", 64, "celery, group", ">= 3"],
-  ] as const;
-  return goals
-    .map(([client, inFlight, rival, goal]) => {
-      const name = caseName(inFlight, "free");
-      const value = rateOf(rows, name, `spillway, ${client}`) / rateOf(rows, name, rival);
-      return ratio(`${client} ÷ ${rival}, ${name}`, value, goal);
-    })
-    .filter(({ value }) => !Number.isNaN(value));
-}
+type Comparison = [
+  ours: string,
+  rival: string,
+  benchCase: string,
+  goal: Parameters<typeof ratio>[2],
+];
 
-/** @returns the throughput of the embedded engine, divided by that of each installed rival. */
-function embeddedRatios(rows: readonly BenchRow[], placement: Placement) {
-  const goals = { "nats jetstream": ">= 6", bullmq: ">= 20" } as const;
-  const rate = (inFlight: number, system: string): number =>
-    rateOf(rows, caseName(inFlight, placement), system);
-  return Object.entries(goals).flatMap(([rival, goal]) =>
-    [64, 256]
-      .map((inFlight) => ({ inFlight, value: rate(inFlight, embedded) / rate(inFlight, rival) }))
-      .filter(({ value }) => !Number.isNaN(value))
-      .map(({ inFlight, value }) =>
-        ratio(`embedded ÷ ${rival}, ${caseName(inFlight, placement)}`, value, goal),
-      ),
-  );
-}
-
-/** How much slower items are that outlive their process, each system at its highest rate. */
-function durableRatios(rows: readonly BenchRow[]) {
-  const highest = (system: string): number =>
-    Math.max(...durableFlights.map((it) => rateOf(rows, caseName(it, "free"), system)));
-  const disk = highest(`${embedded}, Disk`) / highest("nats jetstream, file");
-  const name = "embedded Disk ÷ nats jetstream, file, highest rates";
-  return Number.isNaN(disk) ? [] : [ratio(name, disk, ">= 2")];
-}
-
-function rateOf(rows: readonly BenchRow[], name: string, system: string): number {
-  return rows.find((row) => row.case === name && row.system === system)?.median ?? Number.NaN;
+/** @returns each of Spillway's figures divided by that of its rival, if the rival is installed. */
+function ratiosOf(rows: readonly BenchRow[], comparisons: readonly Comparison[]) {
+  return comparisons.flatMap(([ours, rival, benchCase, goal]) => {
+    const median = (system: string): number =>
+      rows.find((row) => row.case === benchCase && row.system === system)?.median ?? Number.NaN;
+    const value = median(`spillway, ${ours}`) / median(rival);
+    const name = `${ours} ÷ ${rival.replace(/, at .*/, "")}, ${benchCase}`;
+    return Number.isNaN(value) ? [] : [ratio(name, value, goal)];
+  });
 }

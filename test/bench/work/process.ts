@@ -3,14 +3,15 @@
  * `… provide SETUP ADDRESS`. The parent asks the producer for a run by a message and gets its
  * figures back.
  */
+import { setTimeout as delay } from "node:timers/promises";
 import { payloadBytes as usualBytes, type Producer, type Setup } from "./system.ts";
 import { durableSystems, replicatedSystems, systems } from "./systems.ts";
 
+/** The producer keeps this many items on their way, or adds them at this rate. */
+export type Load = { readonly inFlight: number } | { readonly perSecond: number };
+
 /** What the parent asks of the producer's process. */
-export interface RunRequest {
-  readonly inFlight: number;
-  readonly durationMs: number;
-}
+export type RunRequest = Load & { readonly durationMs: number };
 
 /** What it gets. */
 export interface RunAnswer {
@@ -47,14 +48,28 @@ if (role !== "produce") {
   process.send?.(producer.address);
 }
 
-/** Keeps `inFlight` items on their way for a while and counts the results. */
+/** Applies a load for a while, and counts the results. */
 function runner(producer: Producer): (request: RunRequest) => Promise<RunAnswer> {
   let onResult: (sizeBytes: number) => void = () => undefined;
   producer.onResult((sizeBytes) => {
     onResult(sizeBytes);
   });
   const request = payload(payloadBytes);
-  return ({ inFlight, durationMs }) =>
+  const pace = async (perSecond: number, durationMs: number): Promise<RunAnswer> => {
+    const [beginMs, count] = [performance.now(), Math.ceil((perSecond * durationMs) / 1_000)];
+    const last = Promise.withResolvers<void>();
+    let waiting = count;
+    onResult = () => {
+      if (--waiting === 0) last.resolve();
+    };
+    for (let added = 1; added <= count; added += 1) {
+      producer.add(request);
+      await delay(Math.max(0, beginMs + (1_000 * added) / perSecond - performance.now()));
+    }
+    await last.promise;
+    return { count, perSecond: (count * 1_000) / (performance.now() - beginMs) };
+  };
+  const saturate = (inFlight: number, durationMs: number): Promise<RunAnswer> =>
     new Promise((resolve) => {
       const beginMs = performance.now();
       let [count, waiting, over, addedMs] = [0, inFlight, false, beginMs];
@@ -82,4 +97,6 @@ function runner(producer: Producer): (request: RunRequest) => Promise<RunAnswer>
       };
       for (let index = 0; index < inFlight; index += 1) producer.add(request);
     });
+  return (it) =>
+    "inFlight" in it ? saturate(it.inFlight, it.durationMs) : pace(it.perSecond, it.durationMs);
 }

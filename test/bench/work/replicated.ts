@@ -28,12 +28,12 @@ import {
 const plans = {
   small: { rounds: 1, faultRounds: 1, items: 1_000, demands: 5, spreadMs: 0, idleMs: 3_000 },
   real: {
-    rounds: 7,
-    faultRounds: 3,
+    rounds: 5,
+    faultRounds: 2,
     items: 10_000,
     demands: 50,
-    spreadMs: 180_000,
-    idleMs: 60_000,
+    spreadMs: 90_000,
+    idleMs: 20_000,
   },
 } as const;
 

@@ -1,6 +1,6 @@
 import type { ChildProcess } from "node:child_process";
 
-/** Starts a program on the cores that the run is placed on. */
+/** Starts a program. */
 export type Spawn = (command: string, args: readonly string[]) => ChildProcess;
 
 /** What both processes of a system are told, as JSON. */
