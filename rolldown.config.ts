@@ -1,5 +1,5 @@
 /** What the images run: one folder of JavaScript for each, with what it imports and nothing else. */
-import { defineConfig, type RolldownOptions } from "rolldown";
+import { defineConfig, type OutputOptions, type RolldownOptions } from "rolldown";
 
 /**
  * The sidecar loads the files of the WebTransport package one by one, and the other two have native
@@ -7,13 +7,25 @@ import { defineConfig, type RolldownOptions } from "rolldown";
  */
 export const unbundledPackages = ["@fails-components/webtransport", "lmdb", "sharp"];
 
+/**
+ * V8 holds the source of each file in memory, with two bytes for each character unless all are
+ * Latin-1. Names are not mangled, because stacks and `error.name` show them.
+ */
+export const compactOutput: OutputOptions = {
+  charset: "ascii",
+  comments: { legal: true, annotation: false, jsdoc: false },
+  minify: { compress: false, mangle: false },
+  // As a part of a main file, it would run after all shared chunks.
+  codeSplitting: { groups: [{ name: "small-start", test: /small-start\.ts$/ }] },
+};
+
 function bundle(name: string, input: readonly string[]): RolldownOptions {
   return {
     input: [...input],
     platform: "node",
     external: unbundledPackages,
     resolve: { alias: { spillway: `${import.meta.dirname}/sidecar/sdk/index.ts` } },
-    output: { dir: `dist/bundle/${name}`, format: "esm", chunkFileNames: "[name].js" },
+    output: { ...compactOutput, dir: `dist/bundle/${name}`, chunkFileNames: "[name].js" },
   };
 }
 

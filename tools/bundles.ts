@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { build } from "rolldown";
-import { unbundledPackages } from "../rolldown.config.ts";
+import { compactOutput, unbundledPackages } from "../rolldown.config.ts";
 
 /** The content of each file, by its path in dist/. */
 type Files = Record<string, string>;
@@ -56,11 +56,7 @@ async function programs(): Promise<Files> {
     platform: "node",
     // With a strict installer such as pnpm, only koffi itself can resolve its native part.
     external: [...unbundledPackages, "koffi"],
-    output: {
-      chunkFileNames: `${chunkFolder}/[name].js`,
-      // As a part of the sidecar's main file, it would run after all shared chunks.
-      codeSplitting: { groups: [{ name: "small-start", test: /small-start\.ts$/ }] },
-    },
+    output: { ...compactOutput, chunkFileNames: `${chunkFolder}/[name].js` },
     write: false,
   });
   const chunks = output.filter((it) => it.type === "chunk");
