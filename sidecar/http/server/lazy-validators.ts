@@ -26,7 +26,7 @@ export const withoutDefaultCompilers = {
   compilersFactory: { buildValidator: notUsed, buildSerializer: notUsed },
 } as const;
 
-/** Loads the compiler with the first request of a server. */
+/** Loads the compiler with the first request to a route that has a schema. Probes have none. */
 export class LazyValidators {
   #compile: Compile | undefined;
   #loading: Promise<void> | undefined;
@@ -36,8 +36,8 @@ export class LazyValidators {
    */
   attach(app: FastifyInstance): void {
     app.setValidatorCompiler((route) => this.#lazyValidator(route));
-    app.addHook("onRequest", (_request, _reply, done) => {
-      if (this.#compile !== undefined) {
+    app.addHook("onRequest", (request, _reply, done) => {
+      if (this.#compile !== undefined || request.routeOptions.schema === undefined) {
         done();
         return;
       }

@@ -1,5 +1,5 @@
 import { fastify } from "fastify";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
   LazyValidators,
   withoutDefaultCompilers,
@@ -30,6 +30,14 @@ describe("lazily compiled validators", () => {
       { limit: 5 },
       { limit: 7 },
     ]);
+  });
+
+  test("do not load Ajv for a route without a schema, such as a probe", async () => {
+    vi.doMock("@fastify/ajv-compiler", () => ({}));
+    onTestFinished(() => vi.doUnmock("@fastify/ajv-compiler"));
+    const app = served().get("/healthz", async () => "ok");
+    expect((await app.inject("/healthz")).statusCode).toBe(200);
+    expect((await app.inject("/list")).statusCode).toBe(500);
   });
 
   test("accept a valid request after an invalid one", async () => {
