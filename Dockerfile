@@ -52,6 +52,8 @@ LABEL org.opencontainers.image.licenses="Apache-2.0" \
 
 FROM base AS operator
 COPY --from=build /src/dist/bundle/operator /app/operator
+# glibc would retain free memory in an arena for each thread.
+ENV MALLOC_ARENA_MAX=1
 ENTRYPOINT ["node", "/app/operator/main.js"]
 LABEL org.opencontainers.image.title="spillway-operator" \
       org.opencontainers.image.description="Makes a cluster match its Demands and Capabilities"
@@ -84,6 +86,7 @@ COPY --from=build /src/node_modules/wasmoon-lua5.1/dist/liblua5.1.wasm \
 # What keeps sessions for others loads it.
 COPY --from=build /lmdb /app/node_modules
 COPY --from=build /src/dist/bundle/sidecar /app/sidecar
+ENV MALLOC_ARENA_MAX=1
 ENTRYPOINT ["node", "/app/sidecar/main.js"]
 LABEL org.opencontainers.image.title="spillway-sidecar" \
       org.opencontainers.image.description="The queue and the worker slots beside a program"

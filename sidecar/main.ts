@@ -13,11 +13,9 @@ import type { MemoryAlarm } from "../runtime/process/memory-alarm.ts";
 import { Socket } from "node:net";
 import { ApiError } from "./http/problems/api-error.ts";
 import { type Arguments, readArguments } from "./process/arguments.ts";
-import { ConfigError } from "./process/config.ts";
 import { NodeError } from "./node/index.ts";
 import { signalProgram, watchParent } from "../runtime/process/parent-pipe.ts";
 import { createLogger, type RootLogger } from "../runtime/index.ts";
-import { startFromFile } from "./process/file-source.ts";
 import type { Sidecar } from "./process/sidecar.ts";
 import { stopOnSignal } from "./process/signals.ts";
 import { watchMemory } from "./process/watch-memory.ts";
@@ -46,11 +44,12 @@ function endWithParent(fd: number, sidecar: Sidecar, logger: RootLogger): void {
 }
 
 async function start(args: Arguments, logger: RootLogger, memory: MemoryAlarm): Promise<Sidecar> {
+  // A sidecar loads either the YAML parser or the control client.
   if (args.source === "file") {
+    const { startFromFile } = await import("./process/file-source.ts");
     const { configFile, redisDescriptor } = args;
     return startFromFile(configFile, { logger, memory, redisDescriptor });
   }
-  // Imported lazily, so that a sidecar without an operator does not load the control client.
   const { startFromOperator } = await import("./process/operator-source.ts");
   const failed = (error: unknown): void => {
     logger.forComponent("sidecar:main").fatal({ err: error }, "the sidecar cannot start");
@@ -63,11 +62,11 @@ async function start(args: Arguments, logger: RootLogger, memory: MemoryAlarm): 
  * Whether the error tells the user what to fix. Any other is a bug, and is shown with its stack.
  */
 async function isExpected(error: unknown, args: Arguments): Promise<boolean> {
-  const expected = [ApiError, ConfigError, NodeError, TransportError];
+  const expected = [ApiError, NodeError, TransportError];
   if (expected.some((type) => error instanceof type)) return true;
-  return (
-    args.source === "control" && error instanceof (await import("./control/index.ts")).ControlError
-  );
+  return args.source === "file"
+    ? error instanceof (await import("./process/config.ts")).ConfigError
+    : error instanceof (await import("./control/index.ts")).ControlError;
 }
 
 async function main(): Promise<void> {

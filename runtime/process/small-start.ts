@@ -5,7 +5,7 @@
  * the first calls have been compiled, it may grow with the load again.
  *
  * A main file imports this first, for its side effect. `v8.setFlagsFromString` is documented as
- * unsafe for flags that the running VM relies on, but the growth factor is read at each growth.
+ * unsafe for flags that the running VM relies on, but V8 reads these at each decision.
  */
 import { executionAsyncResource } from "node:async_hooks";
 import { setFlagsFromString } from "node:v8";
@@ -17,6 +17,11 @@ setFlagsFromString("--semi-space-growth-factor=1");
 // `process.nextTick` then becomes megamorphic for good, and each call takes four times as long.
 process.nextTick(() => Reflect.set(process, Symbol("retained tick"), executionAsyncResource()));
 
+/** Most code of the start runs once, and V8 never frees what its baseline compiler has made. */
+const interpretMs = 3_000;
+setFlagsFromString("--no-sparkplug");
+setTimeout(() => setFlagsFromString("--sparkplug"), interpretMs).unref();
+
 /** How long after the start the young generation may grow again. */
 const settleMs = 10_000;
 
@@ -25,7 +30,10 @@ const settleMs = 10_000;
  * process would retain, which takes about 70 ms.
  */
 export function finishStartup(): void {
+  // V8 drops unused bytecode after six collections, which an idle process does not reach.
+  setFlagsFromString("--bytecode-old-age=1");
   garbageCollector()({ type: "major", flavor: "last-resort" });
+  setFlagsFromString("--bytecode-old-age=6");
   setTimeout(() => {
     setFlagsFromString("--semi-space-growth-factor=2");
   }, settleMs).unref();

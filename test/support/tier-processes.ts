@@ -302,7 +302,7 @@ export class TierProcesses {
     const args = [sidecarMain, "--config", join(pod.folder, "config"), "--parent-pipe", "3"];
     const child = spawn(process.execPath, args, {
       stdio: ["ignore", "pipe", "pipe", "pipe"],
-      env: { ...process.env, ...this.#plan.envOf?.(pod.name) },
+      env: { ...process.env, MALLOC_ARENA_MAX: "1", ...this.#plan.envOf?.(pod.name) },
     });
     let lastOutput = "";
     for (const output of [child.stdout, child.stderr]) {

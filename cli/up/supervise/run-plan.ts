@@ -130,6 +130,8 @@ function sidecarProcess(
     environment: {
       PATH: programPath(context),
       HOME: context.environment.HOME,
+      // glibc would retain free memory in an arena for each thread.
+      MALLOC_ARENA_MAX: "1",
       [runIdVariable]: context.runId,
     },
     holdsPipe: true,

@@ -1,6 +1,6 @@
 /**
  * What a sidecar costs when it has nothing to do: time from the start of the process until its
- * listeners are open, and memory three seconds after that. Measured on compiled JavaScript, started
+ * listeners are open, and memory twelve seconds after that. Measured on the bundle, started
  * as `spillway up` starts it, with one demand, one capability and multicast on loopback. Beside it:
  * a Node process that does nothing.
  * Not measured: memory under load (the torture run prints peaks).
@@ -23,8 +23,8 @@ import {
   summarise,
 } from "../report.ts";
 
-const runsOf: Readonly<Record<BenchSize, number>> = { small: 3, real: 11 };
-const idleMs = 3_000;
+const runsOf: Readonly<Record<BenchSize, number>> = { small: 3, real: 5 };
+const idleMs = 12_000;
 const startTimeoutMs = 20_000;
 
 interface Sample {
@@ -70,7 +70,8 @@ async function measureBareNode(folder: string): Promise<Sample> {
 
 async function measure(readyFile: string, args: readonly string[]): Promise<Sample> {
   const startMs = performance.now();
-  const child = spawn(process.execPath, args, { stdio: "ignore" });
+  const env = { ...process.env, MALLOC_ARENA_MAX: "1" };
+  const child = spawn(process.execPath, args, { stdio: "ignore", env });
   try {
     await readyOf(child, readyFile);
     const readyMs = performance.now() - startMs;
@@ -128,7 +129,7 @@ function goalsOf(rows: readonly BenchRow[]): BenchRatio[] {
   return [
     goal("start to ready", 1_000),
     goal("resident memory", 110),
-    goal("anonymous memory", 60),
+    goal("anonymous memory", 34),
   ];
 }
 
