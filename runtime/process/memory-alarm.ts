@@ -28,6 +28,9 @@ const growing = { step: 1 / 32, maxTimeShare: 1 / 4, urgentShare: 0.72 } as cons
 /** The next sample is taken before memory that grows at 1 GB/s could reach the threshold. */
 const sampling = { bytesPerMs: 1_000_000, minMs: 10, maxMs: 1_000 } as const;
 
+/** A process that was active for less than `maxShare` of that time skips samples for `maxMs`. */
+const skipping = { maxShare: 1 / 8, maxMs: 2_000 } as const;
+
 /** The memory usage of a process. */
 export interface MemoryUse {
   /** From 0 to 1: the used share of `limitBytes` or of the heap's limit, whichever is larger. */
@@ -53,6 +56,8 @@ export interface MemoryAlarm {
 export interface MemoryMonitorComponents {
   readonly clock: Clock;
   readonly timers: Timers;
+  /** How long the event loop has been active so far. Memory does not grow while it waits. */
+  readonly activeMs: () => number;
   readonly read: () => MemoryUse;
   /** Collects garbage, and returns free memory to the system. */
   readonly collect: () => void;
@@ -90,9 +95,20 @@ export class MemoryMonitor implements MemoryAlarm {
     else this.#level = overBytes > 0 ? "high" : "ok";
     const { bytesPerMs, minMs, maxMs } = sampling;
     const waitMs = Math.min(Math.max(-overBytes / bytesPerMs, minMs), maxMs);
-    this.#components.timers.after(waitMs, () => this.#sample());
+    this.#schedule(waitMs, overBytes > 0 ? 0 : skipping.maxMs);
     const excessBytes = isCollected ? Math.max(0, overBytes) : 0;
     for (const listener of this.#listeners) listener({ ...use, level: this.#level, excessBytes });
+  }
+
+  #schedule(waitMs: number, maxSkipMs: number): void {
+    const { clock, timers, activeMs } = this.#components;
+    const [untilMs, activeBeforeMs] = [clock.nowMs() + maxSkipMs, activeMs()];
+    const check = (): void => {
+      const usedMs = activeMs() - activeBeforeMs;
+      if (usedMs >= waitMs * skipping.maxShare || clock.nowMs() >= untilMs) this.#sample();
+      else timers.after(Math.floor(waitMs - usedMs), check);
+    };
+    timers.after(waitMs, check);
   }
 
   #isDue(share: number): boolean {

@@ -1,4 +1,4 @@
-/** Makes a sidecar refuse new items when memory is short, so that it is not killed. */
+/** Makes a sidecar refuse new items when memory is short, and return memory when it is idle. */
 import {
   type GarbageCollector,
   garbageCollector,
@@ -9,7 +9,9 @@ import {
   MemoryMonitor,
   readMemoryUse,
 } from "../../runtime/process/memory-alarm.ts";
+import { shrinkWhenIdle } from "../../runtime/process/idle-memory.ts";
 import { memoryLimitBytes } from "../../runtime/process/memory-limit.ts";
+import { performance } from "node:perf_hooks";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
 const warnEveryMs = 60_000;
@@ -18,10 +20,12 @@ const warnEveryMs = 60_000;
 export function watchMemory(logger: Logger): MemoryAlarm {
   let collect: GarbageCollector | undefined;
   let trim: (() => void) | undefined;
+  void mallocTrim().then((loaded) => (trim = loaded));
   const containerBytes = memoryLimitBytes();
   const alarm = new MemoryMonitor({
     clock: realClock,
     timers: realTimers,
+    activeMs: () => realClock.nowMs() - performance.nodeTiming.idleTime,
     read: () => readMemoryUse(containerBytes),
     collect: () => {
       collect ??= garbageCollector();
@@ -32,14 +36,21 @@ export function watchMemory(logger: Logger): MemoryAlarm {
     },
   });
   maintainBufferHeadroom(alarm);
+  alarm.listen(
+    shrinkWhenIdle({
+      clock: realClock,
+      cpuMs: () => {
+        const { user, system } = process.threadCpuUsage();
+        return (user + system) / 1_000;
+      },
+      residentBytes: () => process.memoryUsage.rss(),
+      // V8 reads the flag at each decision: `Heap::ShouldOptimizeForMemoryUsage`.
+      setSaving: (isSaving) => setFlagsFromString(`--${isSaving ? "" : "no-"}memory-saver-mode`),
+      trim: () => trim?.(),
+    }),
+  );
   let warnAtMs = -Infinity;
-  let isLoading = false;
   alarm.listen(({ share, limitBytes, excessBytes }) => {
-    // Most sidecars never use this much memory, and need not load a native library.
-    if (share > 0.5 && !isLoading) {
-      isLoading = true;
-      void mallocTrim().then((loaded) => (trim = loaded));
-    }
     if (excessBytes === 0 || realClock.nowMs() < warnAtMs) return;
     warnAtMs = realClock.nowMs() + warnEveryMs;
     logger.warn(

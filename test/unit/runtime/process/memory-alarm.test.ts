@@ -4,8 +4,9 @@ import { FakeTime } from "../../../support/fake-time.ts";
 
 const limitBytes = 500_000_000;
 
-function rig({ collectMs = 0 } = {}) {
+function rig({ collectMs = 0, idleUntilMs = 0 } = {}) {
   const time = new FakeTime();
+  const startMs = time.nowMs();
   const used = { live: 0.1, garbage: 0, collections: 0 };
   const read = () => ({ share: used.live + used.garbage, limitBytes });
   const clock = { nowMs: () => time.nowMs() + used.collections * collectMs };
@@ -13,7 +14,8 @@ function rig({ collectMs = 0 } = {}) {
     used.garbage = 0;
     used.collections += 1;
   };
-  const memory = new MemoryMonitor({ clock, timers: time, read, collect });
+  const activeMs = () => Math.max(0, time.nowMs() - startMs - idleUntilMs);
+  const memory = new MemoryMonitor({ clock, activeMs, timers: time, read, collect });
   const looks: MemorySample[] = [];
   memory.listen((look) => looks.push(look));
   return { time, clock, used, memory, looks };
@@ -76,4 +78,15 @@ test("memory that a collection does not free is reported as high, then critical"
     levels.push(memory.level);
   }
   expect(levels).toEqual(["ok", "high", "critical", "high", "ok"]);
+});
+
+test("an idle process is sampled rarely, and a sudden burst is still reported in time", async () => {
+  const { time, used, looks } = rig({ idleUntilMs: 20_050 });
+  await time.elapse(20_050);
+  expect(looks.length).toBeLessThanOrEqual(10);
+  while (looks.at(-1)?.level !== "high" && used.live < 1) {
+    used.live += 1_000_000 / limitBytes;
+    await time.elapse(1);
+  }
+  expect(used.live).toBeLessThan(0.7);
 });
