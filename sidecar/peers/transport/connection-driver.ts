@@ -321,6 +321,7 @@ export class ConnectionDriver implements PeerConnection {
       byteStream,
       dialled: this.dialled,
       owner: {
+        onSent: () => this.#protocol.markSent(this.#components.clock.nowMs()),
         onActivity: () => {
           this.#onActivity();
         },

@@ -16,6 +16,8 @@ import type { TickScheduler } from "./tick-scheduler.ts";
 export interface MuxStreamOwner {
   /** Bytes have arrived, so the peer is alive. */
   onActivity(): void;
+  /** Bytes were written, which shows the peer that this side is alive. */
+  onSent(): void;
   /** The connection must be closed. */
   onViolation(violation: ProtocolViolation): void;
   /** A message listener threw. */
@@ -65,6 +67,7 @@ export class MuxStream implements DataStream {
       slabs: components.slabs,
       headroomBytes: byteStream.headroomBytes,
       out: (batch, written) => {
+        this.#owner.onSent();
         byteStream.write(batch, written);
       },
     });

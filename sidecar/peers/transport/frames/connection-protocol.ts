@@ -55,8 +55,8 @@
  * peer. A channel delivers a prefix of what was sent on it, and nothing is resent at this layer.
  *
  * **Failures.**
- * - The peer dies or is cut off: each side pings once a second, and 3 s without any data end the
- *   connection (liveness.ts). A process that was stalled itself waits one more second.
+ * - The peer dies or is cut off: each side sends something every second, and 3 s without any data
+ *   end the connection (liveness.ts). A process that was stalled itself waits one more second.
  * - The peer breaks the protocol or a limit: GOODBYE with `MALFORMED` or `LIMIT_EXCEEDED`.
  * - The peer answers pings but grants no credit for 30 s: GOODBYE with `LIMIT_EXCEEDED`.
  * - A local listener throws: GOODBYE with `INTERNAL`.
@@ -172,6 +172,11 @@ export class ConnectionProtocol {
   /** Records that data has arrived on any stream. It is cheap enough to call for every chunk. */
   markAlive(nowMs: number): void {
     this.#liveness?.markAlive(nowMs);
+  }
+
+  /** Records that the data stream has written something. */
+  markSent(nowMs: number): void {
+    this.#liveness?.markSent("data", nowMs);
   }
 
   /** When `advance` has work to do, or Infinity. A late call does no harm. */
@@ -324,6 +329,7 @@ export class ConnectionProtocol {
     if (this.#state.type !== "open") return this.#malformed(nowMs, "a ping came before HELLO");
     if (body.length !== 4) return this.#malformed(nowMs, `a ping has ${body.length} bytes, not 4`);
     if (type === frameType.ping) {
+      this.#state.liveness.markSent("pong", nowMs);
       return [{ type: "send-frame", frameType: frameType.pong, body: body.slice() }];
     }
     this.#state.liveness.onPong(readU32(body, 0), nowMs);

@@ -1,7 +1,7 @@
 export interface ConnectionTiming {
   /** The time from connecting to the end of the handshake. @default 5,000 */
   readonly openTimeoutMs: number;
-  /** The interval between pings. @default 1,000 */
+  /** How long a side may send nothing before it pings. @default 1,000 */
   readonly heartbeatMs: number;
   /** How long a peer may be silent. Three heartbeats, so that one late ping does no harm. */
   readonly deadAfterMs: number;
@@ -23,17 +23,27 @@ export const connectionTiming: ConnectionTiming = {
 const rttWeight = 1 / 8;
 /** How many unanswered pings are remembered. At one a second, pongs count for up to 8 s. */
 const maxPendingPings = 8;
+/** The first pings are never left out, because the estimate of the round trip has to settle. */
+const settlingPings = 8;
+/** A busy connection still measures its round trip after this many heartbeats. */
+const maxHeartbeatsPerPing = 10;
+/** Whoever has answered a ping waits this many heartbeats, so that the next one arrives first. */
+const heartbeatsAfterPong = 1.05;
 
 /**
  * The failure detector and round-trip estimator of an open connection. Any data from the peer shows
  * that it is alive. Pings are numbered, so only the answer to a ping that was really sent counts as
  * a round trip.
+ *
+ * Each side sends something in every heartbeat, whatever it receives. Data or a pong serves as well
+ * as a ping, so only one side pings an idle connection, and neither pings a busy one.
  */
 export class Liveness {
   readonly #timing: ConnectionTiming;
   readonly #sentAtMs: (number | undefined)[] = [];
   #lastActivityMs: number;
   #nextPingMs: number;
+  #latestPingMs = -Infinity;
   #graceUntilMs = 0;
   #pingNumber = 0;
   #rttMs: number | undefined;
@@ -52,6 +62,12 @@ export class Liveness {
   /** Records that data has arrived. */
   markAlive(nowMs: number): void {
     this.#lastActivityMs = nowMs;
+  }
+
+  /** Records that something was sent, which postpones the next ping. */
+  markSent(what: "data" | "pong", nowMs: number): void {
+    const waitMs = this.#timing.heartbeatMs * (what === "pong" ? heartbeatsAfterPong : 1);
+    this.#nextPingMs = Math.max(this.#nextPingMs, Math.min(nowMs + waitMs, this.#latestPingMs));
   }
 
   /** When `isDead` or `duePing` may change. */
@@ -73,6 +89,9 @@ export class Liveness {
     this.#nextPingMs = nowMs + this.#timing.heartbeatMs;
     this.#pingNumber = (this.#pingNumber + 1) % 2 ** 32;
     this.#sentAtMs[this.#pingNumber % maxPendingPings] = nowMs;
+    if (this.#pingNumber >= settlingPings) {
+      this.#latestPingMs = nowMs + maxHeartbeatsPerPing * this.#timing.heartbeatMs;
+    }
     return this.#pingNumber;
   }
 

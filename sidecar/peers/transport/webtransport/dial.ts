@@ -13,6 +13,7 @@ import {
   type ClientTransport,
   type HttpClient,
 } from "./package-shape.ts";
+import { stopPackagePings } from "./package-pings.ts";
 import { commonTtlMs, hasCertificate, identityMismatch, identityOf } from "./peer-certificate.ts";
 import { WebTransportConnection } from "./webtransport-connection.ts";
 import { errorMessage } from "../../../../runtime/error-message.ts";
@@ -169,8 +170,7 @@ class DialAttempt {
     assertShape<ClientInner>(client.transportInt, "a client transport", { clientInt: "object" });
     const http2Session = client.transportInt.clientInt;
     this.#http2Session = http2Session;
-    // The package pings every second, even on a destroyed session, which throws in a timer.
-    http2Session.ping = () => false;
+    http2Session.prependOnceListener("connect", () => stopPackagePings(http2Session));
     http2Session.on("error", () => undefined);
     http2Session.settings({ initialWindowSize: http2WindowBytes, enablePush: false });
     http2Session.once("connect", () => {

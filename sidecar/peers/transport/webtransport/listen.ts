@@ -28,6 +28,7 @@ import {
   type NativeSession,
   type ServerTransport,
 } from "./package-shape.ts";
+import { stopPackagePings } from "./package-pings.ts";
 import { commonTtlMs, hasCertificate, identityOf, identityMismatch } from "./peer-certificate.ts";
 import type { RefusalCode, Refusals } from "./refusal.ts";
 import { WebTransportConnection } from "./webtransport-connection.ts";
@@ -200,11 +201,10 @@ export class WebTransportListener implements RawListener {
     inner.removeAllListeners("upgrade");
     inner.updateSettings({ initialWindowSize: http2WindowBytes, customSettings: listenerSettings });
     inner.prependListener("session", (session: Http2Session) => {
-      // The package pings every second, even on a destroyed session, which throws in a timer.
-      session.ping = () => false;
       session.on("error", () => undefined);
       session.setLocalWindowSize(http2WindowBytes);
       if (this.#arriving !== undefined) this.#peers.set(session, this.#arriving);
+      stopPackagePings(session);
     });
     this.#server.setRequestCallback(async ({ header }) => {
       const wanted = header[":protocol"] === "webtransport" && header[":path"] === sessionPath;

@@ -23,6 +23,7 @@ function lane() {
     dialled: true,
     owner: {
       onActivity: () => {},
+      onSent: () => {},
       onViolation: () => {},
       onFailure: () => {},
       onStreamEnd: () => {},

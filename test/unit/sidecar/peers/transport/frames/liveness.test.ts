@@ -43,3 +43,36 @@ describe("Liveness", () => {
     expect(subject.rttMs).toBe(10);
   });
 });
+
+describe("the pings of a settled connection", () => {
+  /** Runs two sides for 100 s after they have settled. The `busy` ones send data all the time. */
+  function run(busy: readonly number[]) {
+    const sides = [0, 300].map((atMs) => ({ it: new Liveness(connectionTiming, atMs), atMs }));
+    const result = { pings: 0, longestSilenceMs: 0 };
+    for (let nowMs = 0; nowMs < 120_000; nowMs += 10) {
+      for (const [index, side] of sides.entries()) {
+        result.longestSilenceMs = Math.max(result.longestSilenceMs, nowMs - side.atMs);
+        if (busy.includes(index)) {
+          side.it.markSent("data", nowMs);
+          side.atMs = nowMs;
+        }
+        if (side.it.duePing(nowMs) === undefined) continue;
+        sides[1 - index]?.it.markSent("pong", nowMs);
+        for (const each of sides) each.atMs = nowMs;
+        if (nowMs >= 20_000) result.pings += 1;
+      }
+    }
+    return result;
+  }
+
+  test.each([
+    ["come from one side if it is idle", [], 110],
+    ["come from the receiver if data flows one way", [0], 110],
+    ["only measure the round trip if both sides are busy", [0, 1], 20],
+  ])("%s, and each side still sends in every heartbeat", (_name, busy, maxPings) => {
+    const { pings, longestSilenceMs } = run(busy);
+    expect(pings).toBeGreaterThanOrEqual(20);
+    expect(pings).toBeLessThanOrEqual(maxPings);
+    expect(longestSilenceMs).toBeLessThanOrEqual(1_050);
+  });
+});
