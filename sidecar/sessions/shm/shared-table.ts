@@ -43,6 +43,8 @@ export type RemovalListener = (id: string, reason: RemovalReason) => void;
 const tickMs = 500;
 /** The sets that the table's creator sweeps in each tick. */
 const setsPerTick = 1_024;
+/** The ticks without a sweep after a pass that has found the count of entries unchanged. */
+const pauseTicks = 9;
 /** For an expiry that is further away than this, the cached time is exact enough. */
 const cachedClockMarginMs = 4 * tickMs;
 
@@ -67,6 +69,7 @@ export class SharedTable {
   #reopening: Promise<void> | undefined;
   #nowMs = Date.now();
   #listener: RemovalListener | undefined;
+  #pausedTicks = 0;
   #isClosed = false;
 
   private constructor(options: SharedTableOptions, opener: TableOpener, attachment: Attachment) {
@@ -126,7 +129,7 @@ export class SharedTable {
     return this.#attachment.table.counters.total;
   }
 
-  /** The number of entries at the creator's last sweep, which covers 16,384 slots every 500 ms. */
+  /** The number of entries at the creator's last sweep. It is some seconds old. */
   get entryCount(): number {
     return this.#attachment.table.sweep.entryCount;
   }
@@ -387,12 +390,15 @@ export class SharedTable {
 
   /** The creator frees expired entries, and counts the live ones. */
   #sweep(): void {
+    this.#pausedTicks -= 1;
+    // A listener is to learn of expiries on time.
+    if (this.#pausedTicks >= 0 && this.#listener === undefined) return;
     // The removal log only holds two sets' entries, so a listener is notified every two sets.
     const step = this.#listener === undefined ? setsPerTick : 2;
     const sets = Math.min(setsPerTick, this.#attachment.layout.sets);
     for (let swept = 0; swept < sets; swept += step) {
       this.#write(({ table }, nowMs) => {
-        table.sweep.advance(step, nowMs);
+        if (table.sweep.advance(step, nowMs)) this.#pausedTicks = pauseTicks;
       });
     }
   }

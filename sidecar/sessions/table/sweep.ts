@@ -43,19 +43,22 @@ export class Sweep {
   /**
    * Continues the scan where the last call stopped.
    * @param sets How many sets to scan.
+   * @returns Whether a pass has ended with the same count as the one before.
    */
-  advance(sets: number, nowMs: number): void {
+  advance(sets: number, nowMs: number): boolean {
     const { layout, machineClock } = this.#parts;
     const machineMs = machineClock.nowMs();
     for (let scanned = 0; scanned < sets; scanned += 1) {
       this.#partialCount += this.#sweepSet(this.#nextSet, nowMs, machineMs);
       this.#nextSet += 1;
       if (this.#nextSet < layout.sets) continue;
+      const isUnchanged = this.#lastCount === this.#partialCount;
       this.#lastCount = this.#partialCount;
       this.#nextSet = 0;
       this.#partialCount = 0;
-      return;
+      return isUnchanged;
     }
+    return false;
   }
 
   /**
