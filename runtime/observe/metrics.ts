@@ -195,7 +195,6 @@ export function addProcessMetrics(registry: Registry): void {
     if (/^nodejs_eventloop_lag_\w+_seconds$/.test(name)) registry.removeSingleMetric(name);
   }
   const intervals = monitorEventLoopDelay({ resolution: lagSampleMs });
-  intervals.enable();
   const lag = new PromGauge({
     name: "nodejs_eventloop_lag_max_seconds",
     help: "The longest delay of the event loop since the last scrape, of four samples a second.",
@@ -203,6 +202,8 @@ export function addProcessMetrics(registry: Registry): void {
     collect() {
       this.set(Math.max(0, intervals.max / 1e9 - lagSampleMs / 1_000));
       intervals.reset();
+      // A process that nobody scrapes need not wake up for samples.
+      intervals.enable();
     },
   });
   registry.registerMetric(lag);

@@ -71,6 +71,7 @@ class FileSource implements ConfigSource {
   readonly #authority: AuthoritySocket | undefined;
   #config: NodeConfig;
   #reloading: Promise<void> = Promise.resolve();
+  #unsavedFile: UnsavedFile | undefined;
   #isStopped = false;
 
   constructor(sidecar: Sidecar, config: NodeConfig, options: LoaderOptions) {
@@ -91,7 +92,8 @@ class FileSource implements ConfigSource {
     const { resources, refusals } = this.#resources.update(this.#config);
     this.#reportRefusals(refusals);
     const authority = this.#authority;
-    const extras = { ...this.#options.extras, ...(authority && { authority }) };
+    const onQueueRan = (): void => this.#unsavedFile?.writeSoon();
+    const extras = { ...this.#options.extras, onQueueRan, ...(authority && { authority }) };
     await sidecar.startNode(this.#config, resources, extras, ({ incarnation }) => {
       authority?.open({ nodeId: this.#config.nodeId, incarnation });
     });
@@ -119,8 +121,8 @@ class FileSource implements ConfigSource {
     const { node, logger, shutdown } = this.#sidecar;
     const path = this.#config.listeners?.unsavedFile ?? "";
     if (path === "" || node === undefined) return;
-    const end = maintainUnsavedFile(path, node, { timers: realTimers, logger });
-    shutdown.add({ name: "count of unsaved items", timeoutMs: 100, end });
+    this.#unsavedFile = maintainUnsavedFile(path, node, { timers: realTimers, logger });
+    shutdown.add({ name: "count of unsaved items", timeoutMs: 100, end: this.#unsavedFile.end });
   }
 
   #follow(loader: ConfigLoader): void {
@@ -177,17 +179,25 @@ function fixedPart(config: NodeConfig): NodeConfig {
 
 /** The unsaved file is at most this far out of date. It is only written on a change. */
 const unsavedFilePeriodMs = 250;
+/** The period while no queue runs. A Demand may still be dropped. */
+const idleUnsavedFilePeriodMs = 10_000;
+
+interface UnsavedFile {
+  /** Call this after each run of a queue. */
+  readonly writeSoon: () => void;
+  /** Writes the file one last time, and stops updating it. */
+  readonly end: () => void;
+}
 
 /**
  * Without an operator, nobody would know how many items a crash has lost. So the sidecar writes the
  * counts to a file, which `spillway up` reads after the process has ended.
- * @returns a function that writes the file one last time and stops updating it.
  */
 function maintainUnsavedFile(
   path: string,
   node: Pick<RunningNode, "incarnation" | "unsavedItems">,
   { timers, logger }: { readonly timers: Timers; readonly logger: Logger },
-): () => void {
+): UnsavedFile {
   const textOf = (items: object) => JSON.stringify({ incarnation: node.incarnation, items });
   let written = textOf({});
   const write = (): void => {
@@ -201,13 +211,24 @@ function maintainUnsavedFile(
       logger.debug({ err }, "cannot record how many items a crash would lose");
     }
   };
+  let isIdle = false;
   const tick = (): void => {
     write();
-    cancel = timers.after(unsavedFilePeriodMs, tick);
+    isIdle = true;
+    cancel = timers.after(idleUnsavedFilePeriodMs, tick);
   };
   let cancel = timers.after(unsavedFilePeriodMs, tick);
-  return () => {
-    cancel();
-    write();
+  return {
+    writeSoon: () => {
+      if (!isIdle) return;
+      isIdle = false;
+      cancel();
+      cancel = timers.after(unsavedFilePeriodMs, tick);
+    },
+    end: () => {
+      isIdle = false;
+      cancel();
+      write();
+    },
   };
 }

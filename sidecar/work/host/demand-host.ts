@@ -596,6 +596,7 @@ export class DemandHost implements ChannelHandler {
   #onRan(): void {
     const { wallClock, onItemTimes } = this.#components;
     this.#runs += 1;
+    this.#components.onQueueRan?.();
     this.backpressure.update();
     const times = this.queue.takeTimes();
     const tally = addCounts(this.queue.tally(), this.#earlierTotals);

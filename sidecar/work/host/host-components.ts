@@ -83,6 +83,8 @@ export interface HostComponents {
   readonly onIncompatible: (incompatible: Incompatible) => void;
   /** Receives the waiting and running times of a Demand after each tick. @default not recorded */
   readonly onItemTimes?: (demand: string, times: ItemTimes) => void;
+  /** Called after each run of a queue. @default nothing is called */
+  readonly onQueueRan?: (() => void) | undefined;
   readonly logger: Logger;
   /** Opens the write-ahead log. It is only called for a Demand that is kept on a disk. */
   readonly openStore?: () => QueueStore;

@@ -38,6 +38,17 @@ describe("a sidecar's reports", () => {
     expect(times.length).toBeLessThanOrEqual(7);
   });
 
+  it("need one sample a second while the node is idle, and four when a queue runs", () => {
+    const reporting = new Reporting(pace, 0);
+    for (const nowMs of [0, 20_000]) {
+      reporting.takeSample(nowMs);
+      reporting.report(nodeStatus(), resourceOf, none, nowMs);
+    }
+    expect(reporting.nextDeadlineMs()).toBe(21_000);
+    reporting.wake();
+    expect(reporting.nextDeadlineMs()).toBe(20_250);
+  });
+
   it("are sent early when a crash would lose many more items than were reported", () => {
     const growing = (unsavedItems: number) => (nowMs: number) => {
       const demand = demandStatus({ ready: 1 });
