@@ -86,8 +86,7 @@ async function measureAll(
     progress(`items, pods on ${places}`);
     found.push(await itemsFound(places, items));
   }
-  const hasPolicies = kubectl(["api-resources"]).includes("mutatingadmissionpolicies");
-  for (const mode of hasPolicies ? (["policy", "webhook"] as const) : (["webhook"] as const)) {
+  for (const mode of servesPolicies() ? (["policy", "webhook"] as const) : (["webhook"] as const)) {
     progress(`creation of pods, injection by ${mode}`);
     found.push(await admissionFound(mode, creations));
   }
@@ -179,18 +178,21 @@ async function itemsFound(places: Places, count: number): Promise<Found> {
 }
 
 const inForce: Readonly<Record<"policy" | "webhook", (pod: ApiObject) => boolean>> = {
-  policy: (pod) => isInjected(pod) && isThere("mutatingadmissionpolicy"),
-  webhook: (pod) => isInjected(pod) && !isThere("mutatingadmissionpolicy"),
+  policy: (pod) => isInjected(pod) && hasPolicy(),
+  webhook: (pod) => isInjected(pod) && !hasPolicy(),
 };
 
 function isInjected({ metadata }: ApiObject): boolean {
   return metadata.labels?.["spillway.dev/injected"] === "true";
 }
 
-function isThere(kind: string): boolean {
-  return (
-    kubectl(["get", kind, "inject.spillway.dev", "--ignore-not-found"], { mayFail: true }) !== ""
-  );
+function servesPolicies(): boolean {
+  return kubectl(["api-resources"]).includes("mutatingadmissionpolicies");
+}
+
+function hasPolicy(): boolean {
+  const get = ["get", "mutatingadmissionpolicy", "inject.spillway.dev", "--ignore-not-found"];
+  return servesPolicies() && kubectl(get) !== "";
 }
 
 async function admissionFound(mode: "policy" | "webhook", count: number): Promise<Found> {
