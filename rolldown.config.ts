@@ -15,6 +15,12 @@ export const compactOutput: OutputOptions = {
   charset: "ascii",
   comments: { legal: true, annotation: false, jsdoc: false },
   minify: { compress: false, mangle: false },
+  // Node's own report begins with the line of source. That is a whole file here, and a pipe would
+  // cut the report off before the error.
+  banner: ({ isEntry }) =>
+    isEntry
+      ? 'process.on("uncaughtException", (e) => { console.error(e); process.exit(1); });'
+      : "",
   // As a part of a main file, it would run after all shared chunks.
   codeSplitting: { groups: [{ name: "small-start", test: /small-start\.ts$/ }] },
 };
