@@ -1,6 +1,7 @@
 /**
  * A tier with 100 fronts, beside one with 2. Every front is a real sidecar, and has cache entries
- * from all relief pods. Unlike a sidecar in a cluster, it has no control stream to an operator.
+ * from all relief pods. Nobody reads them, so the front rests and renews no leases. Unlike a
+ * sidecar in a cluster, it has no control stream to an operator.
  *
  * In each tier one program writes as in writes.ts, and the other fronts are idle. Their CPU time
  * does not depend on the writes and has a goal of its own, so the CPU time of a write is that of
@@ -21,7 +22,7 @@ import { activeId, measureCpu, type Part, sdkClient, sessionValue } from "./part
 const inFlight = 64;
 /** Enough that each relief pod is the primary of one. */
 const sessionsOfFront = 32;
-const idleFront = "idle front, CPU";
+const idleFront = "resting front, CPU";
 const writeCpu = "writes at one front, CPU without idle time";
 
 /** The cost of fronts that take no part in a write. */
@@ -48,14 +49,22 @@ export const measureFronts: Part = async (plan, figures, progress) => {
       figures.add(writeCpu, system, "µs/write", cpuUs - (cores.all * 1e6) / perSecond);
     }
   }
-  for (const { system, failures } of tiers) {
+  for (const { system, fleet, readAll, failures } of tiers) {
+    // A front renews its leases for 5 s after a read. The misses take long, and the hits do not.
+    await readAll();
+    await readAll();
+    const read = idleMeter(fleet);
+    await delay(4 * plan.durationMs);
+    const { front, relief } = read();
+    figures.add("front that renews its leases, CPU", system, "% of a core", 100 * front);
+    figures.add("relief pod that renews leases, CPU", system, "% of a core", 100 * relief);
     figures.add("failed calls, warm-up included", system, "calls", failures());
   }
   const [{ system: fewName }, { system }] = tiers;
   const value = figures.median(writeCpu, system) / figures.median(writeCpu, fewName);
   return [
     ratio(`${system}: CPU of a write ÷ with 2 fronts`, value, "<= 1.3"),
-    ratio(`${system}: idle front, % of a core`, figures.median(idleFront, system), "<= 0.5"),
+    ratio(`${system}: resting front, % of a core`, figures.median(idleFront, system), "<= 0.5"),
   ];
 };
 
@@ -69,14 +78,19 @@ async function prepare(fleet: Fleet, warmCalls: number) {
       return eventually(() => call().then(() => true), { what: "a repeated call" });
     });
   const write = (index: number) => repeated(() => client.set(activeId(index), sessionValue));
+  const reads: (() => Promise<unknown>)[] = [];
   await forEachIndex(fleet.frontPids.length - 1, 2, async (index) => {
     const sessions = await fleet.connect(index + 1);
     const ids = Array.from({ length: sessionsOfFront }, (_, it) => [index, it].join("-"));
     await Promise.all(ids.map((id) => repeated(() => sessions.set(id, sessionValue))));
+    reads.push(() => Promise.all(ids.map((id) => repeated(() => sessions.get(id)))));
   });
   await forEachIndex(warmCalls, inFlight, write);
+  const readAll = async () => {
+    for (const read of reads) await read();
+  };
   const system = `${String(fleet.frontPids.length)} fronts`;
-  return { system, fleet, client, write, failures: () => failures };
+  return { system, fleet, client, write, readAll, failures: () => failures };
 }
 
 /** @returns a function that gives the CPU use since this call, in cores: means, and the sum. */

@@ -47,16 +47,13 @@ const plans: Readonly<Record<BenchSize, { rounds: number; durationMs: number }>>
 interface Case {
   readonly name: string;
   readonly load: Load;
-  /** The length of Spillway's warm-up in the real size. A sidecar compiles for about 10 s. */
+  /** The length of each system's warm-up in the real size. A sidecar compiles for about 10 s. */
   readonly warmUpMs: number;
 }
 
-/** The rivals' servers compile nothing, and their clients have less code. */
-const maxRivalWarmUpMs = 4_000;
-
 const busy: Case = { name: "64 in flight", load: { inFlight: 64 }, warmUpMs: 10_000 };
 const single: Case = { name: "1 in flight", load: { inFlight: 1 }, warmUpMs: 3_000 };
-const paced: Case = { name: "50 a second", load: { perSecond: 50 }, warmUpMs: 0 };
+const paced: Case = { name: "50 a second", load: { perSecond: 50 }, warmUpMs: 10_000 };
 const large: Case = { name: "1 MiB, 8 in flight", load: { inFlight: 8 }, warmUpMs: 5_000 };
 const durable: Case = { name: "256 in flight", load: { inFlight: 256 }, warmUpMs: 5_000 };
 
@@ -181,13 +178,12 @@ async function measure(
   try {
     for (const name of names) all.push(await startSystem(name, plan.sizeBytes));
     for (const { name: benchCase, load, warmUpMs } of cases) {
-      for (const { name, producer } of all) {
-        const maxMs = name.startsWith("spillway") ? Infinity : maxRivalWarmUpMs;
-        const forMs = Math.min(warmUpMs, size === "small" ? durationMs : maxMs);
-        if (forMs > 0) await run(producer, { ...load, durationMs: forMs });
-      }
+      const warmUp = { ...load, durationMs: size === "small" ? durationMs : warmUpMs };
+      // A light load warms all systems at once, and lets them settle after the cases before.
+      if ("perSecond" in load) await Promise.all(all.map(({ producer }) => run(producer, warmUp)));
+      else for (const { producer } of all) await run(producer, warmUp);
       // Linux counts CPU time in steps of 10 ms, so a light load needs longer rounds.
-      const request = { ...load, durationMs: "perSecond" in load ? 2 * durationMs : durationMs };
+      const request = { ...load, durationMs: "perSecond" in load ? 3 * durationMs : durationMs };
       for (let round = 1; round <= rounds; round += 1) {
         progress(`${benchCase}: round ${String(round)} of ${String(rounds)}`);
         for (const { name, producer, pids } of all) {
