@@ -6,7 +6,7 @@
  * Not measured: probes and the control stream. The benchmark `pods` has the memory in a pod.
  */
 import { execFileSync, spawn } from "node:child_process";
-import { mkdtempDisposableSync, readFileSync, symlinkSync } from "node:fs";
+import { mkdtempDisposableSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -19,7 +19,6 @@ import {
   tierManifest,
 } from "../../support/manifests.ts";
 import { repository } from "../../support/running-folder.ts";
-import { cpuTimeUs } from "../cpu-time.ts";
 import { type BenchRun, ratio } from "../report.ts";
 import { forEachIndex } from "../sessions/load.ts";
 import { Figures, type Pids, sessionValue } from "../sessions/part.ts";
@@ -116,6 +115,16 @@ async function writeSessions(socketPath: string): Promise<void> {
   };
   await forEachIndex(1_000, 1, (index) => eventually(() => write(index), { what: "a write" }));
   await client.close();
+}
+
+/** The steps of 10 ms in `/proc/PID/stat` are too coarse here. No thread ends while it is idle. */
+function cpuTimeUs(pids: readonly number[]): number {
+  return pids
+    .flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((it) => `/proc/${pid}/task/${it}`))
+    .reduce(
+      (sum, it) => sum + Number.parseInt(readFileSync(`${it}/schedstat`, "utf8"), 10) / 1e3,
+      0,
+    );
 }
 
 function memoryMb(pid: number): number {
