@@ -113,7 +113,7 @@ export class Reliefs {
         logger.error({ err: error, tier: name }, "cannot close the store of a SessionTier");
       }
     }
-    for (const name of this.#failed) health.set(`store ${name}`, undefined);
+    for (const name of this.#failed) if (!names.has(name)) health.set(`store ${name}`, undefined);
     this.#failed = [];
     for (const tier of tiers) {
       const { name } = tier;
@@ -121,6 +121,7 @@ export class Reliefs {
       try {
         if (relief === undefined) this.#reliefs.set(name, await this.#open(tier));
         else relief.configure(tier);
+        health.set(`store ${name}`, undefined);
       } catch (error) {
         // Other tiers continue. This one is tried again.
         logger.error({ err: error, tier: name }, "cannot store the sessions of a SessionTier");
