@@ -13,6 +13,13 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: "",
   },
   {
+    name: "backup-forgets-a-large-request",
+    checker: "one-ticket",
+    file: `${folder}replica.ts`,
+    from: "sent.hasSameRequest ?",
+    to: "false ?",
+  },
+  {
     name: "former-primary-is-confirmed",
     checker: "one-ticket",
     firstSeed: 417,

@@ -100,6 +100,8 @@ test("a hit does not extend a key that another pod has given a TTL", async () =>
   await one.apply("k", set("a"));
   await other.apply("k", { type: "expire", ttlMs: idleMs + 1_000 });
   await rig.cluster.time.elapse(idleMs / 2);
+  // The front rests by now. Misses of other keys renew its leases.
+  for (let key = 0; key < 20; key += 1) await one.apply(`other ${key}`, plainRead);
   expect(one.keyspace.readCached(one.keyOf("k"))).toBeDefined();
   await rig.cluster.time.elapse(idleMs / 2 + 1_001);
   expect(await one.apply("k", plainRead)).toBeUndefined();
