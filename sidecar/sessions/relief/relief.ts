@@ -146,6 +146,7 @@ export class Relief {
     const fate = this.#refusal === undefined ? "failed, and is opened again" : "is refused";
     logger.error({ err: error, tier }, `the store of a SessionTier ${fate}`);
     this.#stop();
+    this.#reportHealth();
     this.#closingFile = this.#closingFile
       .catch((err: unknown) => logger.error({ err, tier }, "the store cannot be closed"))
       .then(() => {
@@ -154,7 +155,7 @@ export class Relief {
   }
 
   #check(): void {
-    const { health, timers, clock, logger } = this.#components;
+    const { timers, clock, logger } = this.#components;
     if (clock.nowMs() >= this.#restartAtMs && !this.#isLeaving) {
       this.#restartAtMs = Infinity;
       try {
@@ -163,17 +164,22 @@ export class Relief {
         this.#fail(error);
       }
     }
-    const [{ name }, problem] = [this.#tier, this.#problem];
     const { lossAtMs = this.#lossAtMs } = this.#running?.host ?? {};
     if (lossAtMs !== this.#lossAtMs) {
       const message =
         "replicas lost power or their stores together. Recent writes and sign-outs may be lost";
-      logger.error({ tier: name }, message);
+      logger.error({ tier: this.#tier.name }, message);
       this.#lossAtMs = lossAtMs;
     }
-    health.set(`relief ${name}`, problem && `SessionTier ${name}: ${problem}`);
-    const pauseMs = problem === undefined ? checkMs.healthy : checkMs.unhealthy;
+    const pauseMs = this.#reportHealth() ? checkMs.healthy : checkMs.unhealthy;
     this.#cancelCheck = timers.after(pauseMs, () => this.#check());
+  }
+
+  /** @returns whether the pod is healthy. */
+  #reportHealth(): boolean {
+    const [{ name }, problem] = [this.#tier, this.#problem];
+    this.#components.health.set(`relief ${name}`, problem && `SessionTier ${name}: ${problem}`);
+    return problem === undefined;
   }
 
   get #hasLostWrites(): boolean {
