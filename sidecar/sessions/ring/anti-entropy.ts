@@ -97,6 +97,11 @@ const maxTimeoutMs = 8_000;
 const repairPeriodMs = 5 * 60_000;
 /** The pause after a page. `minRepairMs` is the minimum while nothing is lacking. */
 const throttle = { minRepairMs: 50, maxMs: 1_000 } as const;
+/**
+ * The limit of `span` while members change, because all pods then copy and serve at once. The
+ * digests of all partitions would fill a channel's window, and writes would wait behind them.
+ */
+const maxSpanInChange = 64;
 const start: Cursor = { partition: 0 };
 
 /** The partitions in which a store was in sync, in an epoch. */
@@ -296,7 +301,8 @@ export class AntiEntropy {
     }
     source.sentAtMs = nowMs;
     source.dueMs = nowMs + source.timeoutMs;
-    return { to, call: source.call, from: source.cursor, span: source.span };
+    const maxSpan = this.#membership.epoch.next === undefined ? Infinity : maxSpanInChange;
+    return { to, call: source.call, from: source.cursor, span: Math.min(source.span, maxSpan) };
   }
 
   /** Marks the partitions as in sync for which enough passes are complete. */

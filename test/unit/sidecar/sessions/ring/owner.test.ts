@@ -149,6 +149,17 @@ test("periodic anti-entropy repairs a missed write within five minutes", () => {
   expect(stores[1]?.records.has("key 7")).toBe(true);
 });
 
+test("while members change, a request for a page takes little of its channel's window", () => {
+  const epoch: Epoch = { number: 1, members: members(5), next: members(3) };
+  const sizes = ownerOf("relief-0", epoch, fullStore(0).store)
+    .advance(0)
+    .map(
+      (it) =>
+        it.type === "request" && it.request.type === "copy" && it.request.digests.bytes.length,
+    );
+  expect(sizes).toEqual(Array(4).fill(16_384));
+});
+
 test("an owner that takes over partitions neither compares nor fetches those it already has", () => {
   const { store } = fullStore(3_000);
   const listed: number[] = [];
