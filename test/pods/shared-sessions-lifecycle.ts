@@ -16,7 +16,8 @@ import { frontPod, SharedTier, sumUp } from "./shared-tier.ts";
 export const namespace = "shared-sessions";
 export const webs = ["web-0", "web-1", "web-2", "web-3"] as const;
 const signedIn = webs.map(() => "Ann");
-export const tier = new SharedTier(namespace, "sessions");
+/** It has the default requests, for which planned changes are promised to fail no call. */
+export const tier = new SharedTier(namespace, "sessions", {});
 const { reliefs } = tier;
 
 /** Calls the web program of a pod, from inside of it. @returns its answer and its cookie. */

@@ -66,17 +66,20 @@ export class SharedTier {
   readonly reliefs: readonly string[];
   /** The `spec.relay` of the next `apply`. */
   relay: { readonly replicas: number } | undefined;
+  readonly #resources: object;
 
-  constructor(namespace: string, name: string) {
+  /** @param resources Of its pods. The default is small, so that several tiers fit on one node. */
+  constructor(namespace: string, name: string, resources: object = { requests: { cpu: "50m" } }) {
+    this.#resources = resources;
     this.#namespace = namespace;
     this.name = name;
     this.reliefs = [0, 1, 2].map((it) => `${name}-relief-${String(it)}`);
   }
 
-  /** Creates or changes it. Its pods request little CPU, so that several tiers fit on one node. */
+  /** Creates or changes it. */
   apply(relief: { readonly pods?: object; readonly [field: string]: unknown }, idle = "2h"): void {
     const matchExpressions = [{ key: "tier", operator: "In", values: ["all", this.name] }];
-    const pods = { resources: { requests: { cpu: "50m" } }, ...relief.pods };
+    const pods = { resources: this.#resources, ...relief.pods };
     const spec = {
       front: { selector: { matchExpressions } },
       table: { entryCount: 500, entrySizeBytes: 4_096 },

@@ -18,7 +18,7 @@ const neighbourNamespace = "neighbours";
 const busySeconds = 120;
 const producers = ["asks-0", "asks-1"];
 const workers = ["does-0", "does-1"];
-const tier = new SharedTier(namespace, "sessions");
+const tier = new SharedTier(namespace, "sessions", {});
 
 beforeAll(async () => {
   installChart();
@@ -28,7 +28,7 @@ beforeAll(async () => {
   }
   kubectl(["label", "namespace", neighbourNamespace, "spillway.dev/inject-"]);
   applyRoute(namespace, { lease: {} }, { concurrency: 5 });
-  tier.apply({ pods: { resources: {} } });
+  tier.apply({});
   const app = { env: { SLOTS: "5" }, graceSeconds: 2, cpuRequest: "25m", memoryLimit: "512Mi" };
   const podOf = (file: string, labels: object) => (name: string) =>
     programPod(name, { ...app, run: [file], labels: { ...labels, tier: "all" } });
