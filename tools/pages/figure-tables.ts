@@ -1,25 +1,31 @@
 /**
  * Tables of figures in pages that are otherwise written by hand. `npm run docs` fills the space
- * between `<!-- figures: NAME -->` and `<!-- end of figures -->` from docs/figures/sessions.json.
+ * between `<!-- figures: NAME -->` and `<!-- end of figures -->` from the reports in docs/figures.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { figure } from "../../test/bench/report.ts";
+import { type BenchRow, figure } from "../../test/bench/report.ts";
 import { top } from "../../test/tidy/tree.ts";
 import { table } from "./page-table.ts";
 import { savedReport } from "./performance-page.ts";
 
 const sdk = "spillway, SDK";
-const express = "Express, 2 replicas, 1 in 20 writes";
+const http = "spillway, HTTP";
+const replicated = "spillway, SDK, Replicated, at a forwarder";
+const express = "Express, users change replica";
 
 /** @throws {Error} when the saved report has no such row. */
-function cell(benchCase: string, system: string): string {
-  const rows = savedReport("sessions")?.rows ?? [];
-  const row = rows.find((it) => it.case === benchCase && it.system === system);
-  if (row !== undefined) return `${figure(row.median)} ${row.unit}`;
+function rowOf(benchCase: string, system: string, bench: string): BenchRow {
+  const row = savedReport(bench)?.rows.find((it) => it.case === benchCase && it.system === system);
+  if (row !== undefined) return row;
   throw new Error(
-    `docs/figures/sessions.json has no row "${benchCase}" for "${system}". Run the whole benchmark`,
+    `docs/figures/${bench}.json has no row "${benchCase}" for "${system}". Run the whole benchmark`,
   );
+}
+
+function cell(benchCase: string, system: string, bench = "sessions"): string {
+  const { median, unit } = rowOf(benchCase, system, bench);
+  return `${figure(median)} ${unit}`;
 }
 
 function besideRedis(): string {
@@ -28,8 +34,9 @@ function besideRedis(): string {
     "their CPU time, in all processes": "writes, 64 in flight, CPU",
   }).map(([title, name]) => [title, ...[sdk, "redis-server"].map((system) => cell(name, system))]);
   const apps = Object.entries({
-    "Express with 2 replicas, 1 request in 20 writes": express,
+    "Express, 1 request in 20 writes, users change replica": express,
     "its CPU time, in all processes": `${express}, CPU`,
+    "the same, but users stay at one replica": "Express, users stay at one replica",
   }).map(([title, name]) => [title, cell(name, "spillway"), cell(name, "connect-redis")]);
   return table(["", "Spillway, SDK", "Redis"], [...calls, ...apps]);
 }
@@ -43,9 +50,67 @@ function cpuOfSessions(): string {
   return table(["writes, 64 in flight", "CPU time"], rows);
 }
 
+function idleProcesses(): string {
+  const rows = ["sidecar", "front", "relief pod"].map((role) => [
+    role,
+    ...["CPU", "anonymous"].map((what) => cell(`idle ${role}, ${what}`, "spillway", "idle")),
+  ]);
+  return table(["idle", "CPU", "anonymous memory"], rows);
+}
+
+function cpuOfItem(): string {
+  const rows = [
+    ["the default, SDK, 50 a second", "replicated, 50 a second", replicated],
+    ["the default, SDK, 64 in flight", "replicated, 64 in flight", replicated],
+    ["`Memory`, SDK, 64 in flight", "64 in flight", sdk],
+    ["`Memory`, HTTP, 64 in flight", "64 in flight", http],
+  ] as const;
+  return table(
+    ["items of 128 bytes", "CPU time of all programs and sidecars"],
+    rows.map(([title, name, system]) => [title, cell(`${name}, CPU`, system, "work")]),
+  );
+}
+
+function costBesideRedis(): string {
+  const total = (name: string): string => cell(name, "smallest set-up", "pods");
+  const redis = (what: string): string => cell(`idle server, ${what}`, "redis-server", "idle");
+  const reliefCpu = cell("idle relief pod, CPU", "spillway", "idle");
+  return table(
+    ["", "Spillway", "one Redis"],
+    [
+      ["processes", "9: two operators, three relief pods, four sidecars", "1"],
+      ["anonymous memory, idle", total("anonymous, idle in the example"), redis("anonymous")],
+      ["CPU, idle", `${reliefCpu} for each relief pod`, redis("CPU")],
+      ["requests", `${total("memory request")}, ${total("CPU request")}`, "what you choose"],
+    ],
+  );
+}
+
+function workBesideRivals(): string {
+  const cluster = "nats jetstream, 3 replicas, at a follower";
+  const rows = [
+    ["the default, SDK, 64 in flight", "replicated, 64 in flight", replicated, cluster],
+    ["the default, SDK, 1 in flight", "replicated, 1 in flight", replicated, cluster],
+    ["`Memory`, SDK, 64 in flight", "64 in flight", sdk, "nats jetstream"],
+    ["`Memory`, SDK, 1 in flight", "1 in flight", sdk, "nats jetstream"],
+    ["`Memory`, HTTP, 64 in flight", "64 in flight", http, "nats jetstream"],
+  ] as const;
+  return table(
+    ["rate of items of 128 bytes with their results", "÷ BullMQ", "÷ NATS JetStream"],
+    rows.map(([title, name, ours, jetStream]) => {
+      const rateOf = (system: string): number => rowOf(name, system, "work").median;
+      return [title, ...["bullmq", jetStream].map((it) => figure(rateOf(ours) / rateOf(it)))];
+    }),
+  );
+}
+
 const tables: Readonly<Record<string, () => string>> = {
   "sessions beside Redis": besideRedis,
   "CPU of shared sessions": cpuOfSessions,
+  "idle processes": idleProcesses,
+  "CPU of an item": cpuOfItem,
+  "cost beside Redis": costBesideRedis,
+  "work beside rivals": workBesideRivals,
 };
 
 /** @returns the page with current tables. @throws {Error} for a table that does not exist. */

@@ -68,7 +68,7 @@ export function performancePage(made: string, reportOf: FindReport = savedReport
 
 # Performance
 
-Figures of one machine on one day: run them on yours. Ratios within a run say more than absolute numbers.
+Each section is one run on the machine that it names: run them on yours. Ratios within a run say more than absolute numbers.
 Each benchmark describes its method in its folder in \`test/bench\`.
 
 In [Work](#work) and [Sessions](#sessions), the rows **SDK**, **Python** and **HTTP** are what a program in a pod gets: it calls a real sidecar
