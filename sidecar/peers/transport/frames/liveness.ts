@@ -27,7 +27,7 @@ const maxPendingPings = 8;
 const settlingPings = 8;
 /** A busy connection still measures its round trip after this many heartbeats. */
 const maxHeartbeatsPerPing = 10;
-/** Whoever has answered a ping waits this many heartbeats, so that the next one arrives first. */
+/** The sender of a pong waits this many heartbeats, so that the next ping arrives first. */
 const heartbeatsAfterPong = 1.05;
 
 /**
