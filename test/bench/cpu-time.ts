@@ -1,5 +1,5 @@
 /** CPU time of the processes that a benchmark measures, as Linux accounts it. */
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 
 /** `/proc` counts in ticks of 10 ms on every architecture that Node supports. */
 const tickUs = 10_000;
@@ -7,6 +7,14 @@ const tickUs = 10_000;
 /** @returns the user and system time of all threads of these processes so far, µs. */
 export function cpuTimeUs(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + timeInStatUs(pid, 14), 0);
+}
+
+/** The same without ticks, which are too coarse for idle processes. It misses ended threads. */
+export function idleCpuTimeUs(pids: readonly number[]): number {
+  return pids
+    .flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((it) => `/proc/${pid}/task/${it}`))
+    .map((task) => Number.parseInt(readFileSync(`${task}/schedstat`, "utf8"), 10))
+    .reduce((sum, ns) => sum + ns / 1_000, 0);
 }
 
 /** @returns the user and system time of this process's children that have exited, µs. */

@@ -6,7 +6,7 @@
  * Not measured: probes and the control stream. The benchmark `pods` has the memory in a pod.
  */
 import { execFileSync, spawn } from "node:child_process";
-import { mkdtempDisposableSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
+import { mkdtempDisposableSync, readFileSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -18,6 +18,7 @@ import {
   type Json,
   tierManifest,
 } from "../../support/manifests.ts";
+import { idleCpuTimeUs } from "../cpu-time.ts";
 import { repository } from "../../support/running-folder.ts";
 import { type BenchRun, ratio } from "../report.ts";
 import { forEachIndex } from "../sessions/load.ts";
@@ -52,10 +53,10 @@ export const runBench: BenchRun = async (size, progress) => {
   await delay(restMs);
   const figures = new Figures();
   for (let round = 0; round < rounds; round += 1) {
-    const started = groups.map((it) => ({ ...it, startUs: cpuTimeUs(it.pids) }));
+    const started = groups.map((it) => ({ ...it, startUs: idleCpuTimeUs(it.pids) }));
     await delay(roundMs);
     for (const { system, role, pids, startUs } of started) {
-      const millicores = (cpuTimeUs(pids) - startUs) / roundMs / pids.length;
+      const millicores = (idleCpuTimeUs(pids) - startUs) / roundMs / pids.length;
       figures.add(`idle ${role}, CPU`, system, "millicores", millicores);
       for (const pid of pids) figures.add(`idle ${role}, anonymous`, system, "MB", memoryMb(pid));
     }
@@ -115,16 +116,6 @@ async function writeSessions(socketPath: string): Promise<void> {
   };
   await forEachIndex(1_000, 1, (index) => eventually(() => write(index), { what: "a write" }));
   await client.close();
-}
-
-/** The steps of 10 ms in `/proc/PID/stat` are too coarse here. No thread ends while it is idle. */
-function cpuTimeUs(pids: readonly number[]): number {
-  return pids
-    .flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((it) => `/proc/${pid}/task/${it}`))
-    .reduce(
-      (sum, it) => sum + Number.parseInt(readFileSync(`${it}/schedstat`, "utf8"), 10) / 1e3,
-      0,
-    );
 }
 
 function memoryMb(pid: number): number {

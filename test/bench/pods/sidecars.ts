@@ -17,6 +17,9 @@ export interface SidecarSample {
   readonly anonymousMb: number;
 }
 
+/** The next sidecar must not compete with the start of this pod's program. */
+const programStartMs = 3_000;
+
 /** @param namespace one that opted in and has the programs. */
 export async function measureSidecars(
   namespace: string,
@@ -27,6 +30,7 @@ export async function measureSidecars(
   for (const name of names) {
     apply(namespace, [programPod(name, { run: ["facts.ts", "stay"], graceSeconds: 1 })]);
     await inPhase({ namespace, name }, "Running");
+    await delay(programStartMs);
   }
   await delay(restMs);
   const samples = names.map((name) => {

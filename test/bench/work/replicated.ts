@@ -14,7 +14,7 @@ import { type ChildProcess, fork, spawn } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../support/eventually.ts";
 import { askChild, nextMessage } from "../children.ts";
-import { cpuTimeUs, withCpuTime } from "../cpu-time.ts";
+import { idleCpuTimeUs, withCpuTime } from "../cpu-time.ts";
 import { type BenchOutcome, type BenchSize, ratio } from "../report.ts";
 import { Figures } from "../sessions/part.ts";
 import { sidecarPids } from "../sidecars.ts";
@@ -32,7 +32,7 @@ const plans = {
     faultRounds: 2,
     items: 10_000,
     demands: 50,
-    spreadMs: 90_000,
+    spreadMs: 180_000,
     idleMs: 20_000,
   },
 } as const;
@@ -123,9 +123,9 @@ export async function measureManyDemands(
 /** @returns the CPU time of the busiest producer's sidecar, in ms for each second. */
 async function idleCpu({ sidecars }: Pods, forMs: number): Promise<number> {
   const pids = sidecars.names.map((name) => sidecarPids(sidecars).get(name) ?? fail());
-  const beforeUs = pids.map((pid) => cpuTimeUs([pid]));
+  const beforeUs = pids.map((pid) => idleCpuTimeUs([pid]));
   await delay(forMs);
-  return Math.max(...pids.map((pid, at) => cpuTimeUs([pid]) - (beforeUs[at] ?? 0))) / forMs;
+  return Math.max(...pids.map((pid, at) => idleCpuTimeUs([pid]) - (beforeUs[at] ?? 0))) / forMs;
 }
 
 export async function measureReplicated(
