@@ -193,7 +193,7 @@ interface UnsavedFile {
  * Without an operator, nobody would know how many items a crash has lost. So the sidecar writes the
  * counts to a file, which `spillway up` reads after the process has ended.
  */
-function maintainUnsavedFile(
+export function maintainUnsavedFile(
   path: string,
   node: Pick<RunningNode, "incarnation" | "unsavedItems">,
   { timers, logger }: { readonly timers: Timers; readonly logger: Logger },

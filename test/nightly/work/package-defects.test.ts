@@ -324,6 +324,24 @@ describe("a buffer that is reused after its write", () => {
   });
 });
 
+describe("a timer that pings every second", () => {
+  /** @returns how many such timers still run after `open`. */
+  async function pingTimersAfter(open: () => Promise<unknown>): Promise<number> {
+    const started = vi.spyOn(globalThis, "setInterval").mock;
+    await open();
+    const timers = started.results.filter((_, at) => started.calls[at]?.[0].name === "pingupdater");
+    return timers.filter(({ value }) => Reflect.get(value, "_destroyed") === false).length;
+  }
+
+  it("runs on both sides of the bare package", async () => {
+    expect(await pingTimersAfter(() => barePair(largeWindows, accept))).toBe(2);
+  });
+
+  it("runs on neither side of our transport", async () => {
+    expect(await pingTimersAfter(ours)).toBe(0);
+  });
+});
+
 describe("setNoDelay", () => {
   it("throws on the HTTP/2 session's socket", async () => {
     const { near } = await barePair(largeWindows, accept);

@@ -3,7 +3,7 @@
  * key, and the interfaces of a store.
  * Invariant: PURE. It knows nothing of members, replication or files.
  */
-export { keyHash, mix32 } from "./key-hash.ts";
+export { mix32 } from "./key-hash.ts";
 export { hashLatin1, partitionCount, partitionOf } from "./partitions.ts";
 export {
   afterSweep,

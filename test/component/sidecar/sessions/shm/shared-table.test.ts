@@ -65,6 +65,22 @@ test("a value's buffer cannot be transferred, so other values stay intact", asyn
   expect([String(ann), String(bea), read(table, "ann")]).toEqual(["one", "two", "one"]);
 });
 
+test("an unchanged table is swept every 5 s, and at each tick if it has a listener", async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const table = await open({ file: shmTable(), request, isCreator: true });
+  const countAfter = (ms: number): number => {
+    vi.advanceTimersByTime(ms);
+    return table.entryCount;
+  };
+  expect(countAfter(1_000)).toBe(0);
+  table.set("ann", session("one"));
+  expect([countAfter(4_500), countAfter(500), countAfter(500)]).toEqual([0, 1, 1]);
+  table.setRemovalListener(() => undefined);
+  table.set("bea", session("two"));
+  expect(countAfter(500)).toBe(2);
+});
+
 test("setting the clock back does not hide a session that is written afterwards", async () => {
   const file = shmTable();
   const clock = vi.spyOn(Date, "now");
