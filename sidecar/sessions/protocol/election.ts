@@ -185,9 +185,13 @@ export class Election {
     return 0;
   }
 
-  /** Whether this pod votes in all partitions that it owns or is going to own. */
+  /**
+   * Whether this pod votes in all partitions that it owns or is going to own. A pod that is leaving
+   * must also have handed over, or the end of the change would be a failover.
+   */
   isReady(nowMs: number): boolean {
-    const { owned, ownedNext } = this.#roles;
+    const { epoch, owned, ownedNext } = this.#roles;
+    if (epoch.next !== undefined && ownedNext === 0n && this.#won !== 0n) return false;
     return ((owned | ownedNext) & ~this.#readyAtMs.where((atMs) => nowMs >= atMs)) === 0n;
   }
 

@@ -50,7 +50,7 @@ function startPods(...names: string[]) {
   elapse(4_000);
   const stats = (name: keyof ReturnType<Election["stats"]>) =>
     [...pods.values()].map((pod) => pod.stats(state.nowMs)[name]);
-  return { state, cut, elapse, stats };
+  return { state, pods, cut, elapse, stats };
 }
 
 const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b);
@@ -93,6 +93,19 @@ test("pods that are going to be removed hand their partitions over within one vo
   elapse(2_550);
   expect(stats("primaryPartitions").slice(3)).toEqual([0, 0]);
   expect(sum(stats("primaryPartitions"))).toBe(64);
+});
+
+test("a pod that is going to be removed is not ready while a delay leaves it a primary", () => {
+  const { state, pods, cut, elapse, stats } = startPods("a", "b", "c", "d", "e");
+  state.epoch = { ...state.epoch, number: 2, next: members("a", "b", "c") };
+  cut.add("ae");
+  elapse(1_000);
+  cut.clear();
+  elapse(1_750);
+  expect(stats("primaryPartitions")[4]).toBeGreaterThan(0);
+  expect(pods.get("e")?.isReady(state.nowMs)).toBe(false);
+  elapse(1_000);
+  expect(pods.get("e")?.isReady(state.nowMs)).toBe(true);
 });
 
 test("a pod that has lost only the primary does not depose it when it is back", () => {
