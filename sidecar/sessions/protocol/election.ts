@@ -430,18 +430,21 @@ export class Election {
 }
 
 function rolesOf(self: NodeId, epoch: Epoch, all: PartitionSet): Roles {
+  const ring = ringOf(epoch);
+  const byOwners = Map.groupBy(partitionsIn(all), (it) => JSON.stringify(ring.ownersOf(it)));
+  const groups = [...byOwners.values()].map(
+    (group) => [ring.ownersOf(group[0] ?? 0), partitionSet(group)] as const,
+  );
   const setsBy = (podsOf: (owners: Owners) => readonly NodeId[]): SetsByPod => {
     const sets = new Map<NodeId, PartitionSet>();
-    for (const partition of partitionsIn(all)) {
-      for (const pod of podsOf(ringOf(epoch).ownersOf(partition))) {
-        sets.set(pod, (sets.get(pod) ?? 0n) | partitionSet([partition]));
-      }
+    for (const [owners, set] of groups) {
+      for (const pod of podsOf(owners)) sets.set(pod, (sets.get(pod) ?? 0n) | set);
     }
     return sets;
   };
   const votersOf = (which: keyof Owners): Voters => {
     // All partitions have the same number of owners.
-    const { length } = ringOf(epoch).ownersOf(0)[which];
+    const { length } = ring.ownersOf(0)[which];
     return { owned: setsBy((it) => it[which]), quorum: length && Math.floor(length / 2) + 1 };
   };
   const earlier = setsBy((owners) => {

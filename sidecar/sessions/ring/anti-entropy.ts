@@ -45,7 +45,8 @@
  *
  * **Throttling.** Copying competes with calls and heartbeats for the CPU. After each page the
  * requester therefore pauses in proportion to the time that the page took, so a busy source is
- * copied from more slowly.
+ * copied from more slowly. When a membership change begins, all pods are busy with their new roles,
+ * so the passes are staggered. Otherwise writes time out at pods that get only their CPU request.
  *
  * Source: G. DeCandia et al., "Dynamo: Amazon's Highly Available Key-value Store", 2007, §4.7. We
  * use one level of hashes instead of a Merkle tree.
@@ -114,6 +115,7 @@ export interface SyncedPartitions {
 export class AntiEntropy {
   readonly #self: NodeId;
   readonly #membership: Membership;
+  readonly #staggerMs: number;
   /** The partitions that this pod owns now or next. `#lacking` is a subset. */
   readonly #owned: Set<number>;
   readonly #lacking = new Set<number>();
@@ -126,10 +128,12 @@ export class AntiEntropy {
   /**
    * Call `review` next.
    * @param saved The partitions that were in sync before a restart, if the store has lost nothing.
+   * @param staggerMs The passes of a change begin this long after it, and after each other.
    */
-  constructor(self: NodeId, membership: Membership, saved?: SyncedPartitions) {
+  constructor(self: NodeId, membership: Membership, saved?: SyncedPartitions, staggerMs = 1_000) {
     this.#self = self;
     this.#membership = membership;
+    this.#staggerMs = staggerMs;
     this.#owned = new Set(saved?.partitions);
     this.#reviewedEpoch = saved?.epochNumber ?? 0;
   }
@@ -227,7 +231,10 @@ export class AntiEntropy {
     }
     isNeeded.delete(this.#self);
     this.#sources.clear();
-    for (const [nodeId, it] of isNeeded) this.#addSource(nodeId, it, nowMs);
+    const staggerMs = this.#membership.epoch.next === undefined ? 0 : this.#staggerMs;
+    for (const [nodeId, it] of isNeeded) {
+      this.#addSource(nodeId, it, nowMs + (this.#sources.size + 1) * staggerMs);
+    }
     this.#markSynced();
   }
 

@@ -103,15 +103,17 @@ export interface OwnerComponents {
   readonly store: RecordStore;
   readonly terms: TermStore;
   readonly state: StateStore<OwnerState>;
+  /** As for `AntiEntropy`. Safety does not depend on it, so simulations vary it. */
+  readonly staggerMs?: number | undefined;
 }
 
 /** The limits of a page: entries, and bytes of their values. */
 const page = { entries: 1_000, bytes: 4 * 1_048_576 } as const;
 /**
  * With this many entries, a page ends with its partition. A pod copies from several owners at once,
- * and calls and heartbeats wait while it works on their pages.
+ * and calls and heartbeats wait while it works on their pages. In a change, all pods do that.
  */
-const enoughEntries = 200;
+const enoughEntries = { usual: 200, inChange: 50 } as const;
 /** This part of `newGeneration` keeps two pods from choosing the same higher generation. */
 const generationSpread = 2 ** 20;
 const emptyValue = new Uint8Array(0);
@@ -120,8 +122,13 @@ const maxPurgeSkewMs = 5_000;
 
 /** Tracks how full a page is. */
 class PageBudget {
+  readonly #enoughEntries: number;
   #entries = 0;
   #sizeBytes = 0;
+
+  constructor({ next }: Epoch) {
+    this.#enoughEntries = next === undefined ? enoughEntries.usual : enoughEntries.inChange;
+  }
 
   add([, { value }]: Entry): void {
     this.#entries += 1;
@@ -137,7 +144,7 @@ class PageBudget {
   }
 
   get hasEnough(): boolean {
-    return this.isFull || this.#entries >= enoughEntries;
+    return this.isFull || this.#entries >= this.#enoughEntries;
   }
 
   get isFull(): boolean {
@@ -183,7 +190,7 @@ export class Owner {
       this.#forgetIfJoining(saved.view.epoch, epoch);
     }
     const synced = saved && { epochNumber: saved.view.epoch.number, partitions: saved.inSync };
-    this.#antiEntropy = new AntiEntropy(self, this.#membership, synced);
+    this.#antiEntropy = new AntiEntropy(self, this.#membership, synced, components.staggerMs);
     this.#review(nowMs);
     // The previous process may have stopped before it had deleted their records.
     for (let partition = 0; partition < partitionCount; partition += 1) {
@@ -490,7 +497,7 @@ export class Owner {
   #digestsFrom({ partition: first }: Cursor, span: number, source: NodeId): Digests {
     const cutoffMs = this.#store.purgedBeforeMs;
     const digests: (Uint8Array | undefined)[] = [];
-    const budget = new PageBudget();
+    const budget = new PageBudget(this.epoch);
     const end = Math.min(first + span, partitionCount);
     for (let partition = first; partition < end && !budget.hasEnough; partition += 1) {
       const { current } = this.#membership.ownersOf(partition);
@@ -507,7 +514,7 @@ export class Owner {
     { from, digests }: Extract<RingRequest, { readonly type: "copy" }>,
   ): Pick<Extract<RingResponse, { readonly type: "copied" }>, "entries" | "next"> {
     const entries: Entry[] = [];
-    const budget = new PageBudget();
+    const budget = new PageBudget(this.epoch);
     const digestCount = digests.bytes.length / digestBytes;
     const end =
       digestCount === 0 ? partitionCount : Math.min(from.partition + digestCount, partitionCount);

@@ -40,6 +40,7 @@ export interface Simulation {
   /** Of the keys that the programs use, in ascending order. */
   readonly partitions: readonly number[];
   readonly maxHeldKeys: number;
+  readonly staggerMs: number | undefined;
   /** Whether replicas are placed by zone. */
   readonly hasZones?: boolean;
   readonly limits: Limits;
@@ -100,9 +101,14 @@ export class ReliefPod {
     return engine?.epoch.number === this.#tier.epoch.number && engine.isReady(process.clockMs);
   }
 
+  get isVoting(): boolean {
+    const { engine, process } = this;
+    return engine?.epoch.number === this.#tier.epoch.number && engine.isVoting(process.clockMs);
+  }
+
   start(): void {
     if (this.engine !== undefined || this.isDead) return;
-    const { world, random, partitions, maxHeldKeys, limits } = this.#simulation;
+    const { world, random, partitions, maxHeldKeys, staggerMs, limits } = this.#simulation;
     const { disk, podName } = this;
     // The date of a new machine may be an hour behind.
     const dateMs = epochMsOf(world) - (random.chance(0.2) ? 3_600_000 : 0);
@@ -121,7 +127,7 @@ export class ReliefPod {
     };
     const { clockMs } = this.process;
     this.engine = new ReliefEngine(
-      { ...options, partitions, maxHeldKeys, lifetime: life },
+      { ...options, partitions, maxHeldKeys, staggerMs, lifetime: life },
       clockMs,
     );
     world.note(() => `${podName} starts`);
@@ -302,8 +308,10 @@ export class ReliefPods {
     for (const pod of next)
       if (!members.some(({ nodeId }) => nodeId === pod.process.name))
         this.named(pod.process.name).start();
+    const leaves = (pod: ReliefPod) => next.every((it) => it.process.name !== pod.process.name);
     const poll = (): void => {
-      if (!this.members.every(({ isReady }) => isReady)) {
+      // Only the operator also waits until those that leave have handed over.
+      if (!this.members.every((pod) => pod.isReady || (leaves(pod) && pod.isVoting))) {
         world.after(500 * random.next(), poll);
         return;
       }

@@ -129,6 +129,8 @@ class Run {
       server: hasServer ? new SimServer(world, random, network) : undefined,
       partitions: partitions.toSorted((one, other) => one - other),
       maxHeldKeys: this.#single === undefined ? random.pick([1, 5, 5]) : 5,
+      // Fast changes meet more faults.
+      staggerMs: this.#single !== undefined || hasLimits(seed) ? undefined : 0,
       hasZones: hasZones(seed),
       limits: limitsOf(seed),
       events: this.#kind < 500 ? undefined : new EventLedger(world, this.#fail.bind(this)),

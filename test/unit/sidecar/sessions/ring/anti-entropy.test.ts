@@ -12,7 +12,8 @@ const next = ["a", "b", "joins"].map((nodeId) => ({ nodeId }));
 function joining(number: number) {
   const membership = new Membership({ number, members, next });
   const antiEntropy = new AntiEntropy("joins", membership);
-  antiEntropy.review(0);
+  // All three passes have then begun by 0.
+  antiEntropy.review(-3_000);
   const respond = ({ to, call }: AntiEntropyRequest, inSync: boolean, nowMs: number): void => {
     const view = { epoch: membership.epoch, generations: new Map([[to, 1]]) };
     const answered = {
@@ -32,6 +33,14 @@ function joining(number: number) {
   };
   return { membership, antiEntropy, copy, respond };
 }
+
+test("while members change, the passes begin one a second", () => {
+  const { antiEntropy, copy } = joining(2);
+  for (const nowMs of [-2_000, -1_000, 0]) {
+    expect(antiEntropy.nextDeadlineMs()).toBe(nowMs);
+    copy(nowMs, () => true);
+  }
+});
 
 test("a joining node is not in sync until it has copied from two in-sync owners", () => {
   const { antiEntropy, copy } = joining(2);

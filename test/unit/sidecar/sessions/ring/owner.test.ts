@@ -152,12 +152,26 @@ test("periodic anti-entropy repairs a missed write within five minutes", () => {
 test("while members change, a request for a page takes little of its channel's window", () => {
   const epoch: Epoch = { number: 1, members: members(5), next: members(3) };
   const sizes = ownerOf("relief-0", epoch, fullStore(0).store)
-    .advance(0)
+    .advance(4_000)
     .map(
       (it) =>
         it.type === "request" && it.request.type === "copy" && it.request.digests.bytes.length,
     );
   expect(sizes).toEqual(Array(4).fill(16_384));
+});
+
+test("while members change, a page has few records", () => {
+  const epoch: Epoch = { number: 1, members: members(3), next: members(4) };
+  const joining = ownerOf("relief-3", epoch, fullStore(0).store);
+  const generations = new Map(members(4).map((it) => [it.nodeId, 1]));
+  joining.observe("relief-0", { epoch, generations }, 0);
+  const [first] = joining.advance(3_000);
+  if (first?.type !== "request") expect.fail("no request");
+  const source = ownerOf(first.to, epoch, fullStore(5_000).store);
+  const [page] = source.handle({ ...first, from: "relief-3" }, 0);
+  if (page?.type !== "response" || page.response.type !== "copied") expect.fail("no page");
+  expect(page.response.entries.length).toBeGreaterThanOrEqual(50);
+  expect(page.response.entries.length).toBeLessThan(70);
 });
 
 test("an owner that takes over partitions neither compares nor fetches those it already has", () => {
@@ -185,7 +199,7 @@ test("an owner that takes over partitions neither compares nor fetches those it 
   const epoch = { ...before, number: 2, next: members(3) };
   owner.handle({ type: "epoch", epoch }, 0);
   const sent = owner
-    .advance(0)
+    .advance(3_000)
     .filter((it) => it.type === "request")
     .flatMap(({ to, request }) =>
       ownerOf(to, epoch, store).handle({ type: "request", from: "relief-0", request }, 0),
