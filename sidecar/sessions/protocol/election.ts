@@ -187,11 +187,13 @@ export class Election {
 
   /**
    * Whether this pod votes in all partitions that it owns or is going to own. A pod that is leaving
-   * must also have handed over, or the end of the change would be a failover.
+   * must also have handed over what it can, or the end of the change would be a failover.
    */
   isReady(nowMs: number): boolean {
-    const { epoch, owned, ownedNext } = this.#roles;
-    if (epoch.next !== undefined && ownedNext === 0n && this.#won !== 0n) return false;
+    const { current, next, owned, ownedNext } = this.#roles;
+    for (const [pod, set] of ownedNext === 0n ? next.owned : []) {
+      if ((this.#won & set & (current.owned.get(pod) ?? 0n)) !== 0n) return false;
+    }
     return ((owned | ownedNext) & ~this.#readyAtMs.where((atMs) => nowMs >= atMs)) === 0n;
   }
 

@@ -308,10 +308,11 @@ export class ReliefPods {
     for (const pod of next)
       if (!members.some(({ nodeId }) => nodeId === pod.process.name))
         this.named(pod.process.name).start();
-    const leaves = (pod: ReliefPod) => next.every((it) => it.process.name !== pod.process.name);
+    // Only the operator waits until those that leave have handed over. Fast changes do not.
+    const mayLead = ({ process: { name }, isVoting }: ReliefPod): boolean =>
+      this.#simulation.staggerMs === 0 && isVoting && nextMembers.every((it) => it.nodeId !== name);
     const poll = (): void => {
-      // Only the operator also waits until those that leave have handed over.
-      if (!this.members.every((pod) => pod.isReady || (leaves(pod) && pod.isVoting))) {
+      if (!this.members.every((pod) => pod.isReady || mayLead(pod))) {
         world.after(500 * random.next(), poll);
         return;
       }
