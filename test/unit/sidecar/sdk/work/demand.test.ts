@@ -24,14 +24,22 @@ function open() {
   return { demand, link, reconnect };
 }
 
-/** Finalizers run in a task after the collection. */
+/**
+ * Collects garbage, lets its finalizers run, and collects what they have released. V8 runs one
+ * registry in each task, in the order in which they got garbage. So every finalizer of the first
+ * collection has run when one of the second has.
+ */
 async function collect(): Promise<void> {
-  for (let round = 0; round < 3; round++) {
-    await tick();
-    collectGarbage();
-  }
   await tick();
+  for (let round = 0; round < 3; round++) {
+    const finalized = newGarbage();
+    collectGarbage();
+    await finalized;
+  }
 }
+
+const finalizers = new FinalizationRegistry<() => void>((resolve) => resolve());
+const newGarbage = () => new Promise<void>((resolve) => finalizers.register({}, resolve));
 
 test.each([{ delay: 5 }, { uniqueKey: 5 }, { deadlineMs: "5s" }])(
   "a wrong option of an add is refused by its name: %o",
