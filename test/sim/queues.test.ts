@@ -57,6 +57,10 @@ test("a stopping backup does not wait for the fill of a pod that has ended", () 
   expect(runReplicationSimulation(8_983).violation).toBeUndefined();
 });
 
+test("a lease may lapse at a worker that is cut off with a backup that was just replaced", () => {
+  expect(runReplicationSimulation(731_341).violation).toBeUndefined();
+});
+
 test("the same seed gives the same run", () => {
   expect(runReplicationSimulation(2)).toEqual(runReplicationSimulation(2));
 });

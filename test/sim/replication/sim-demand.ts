@@ -16,6 +16,9 @@ import type { Dependencies } from "./dependencies.ts";
 /** `rollouts`: nothing else happens. `one`: also one fault at a time. `many`: faults overlap. */
 export type Weather = "rollouts" | "one" | "many";
 
+/** No primary notices a silent backup this soon. */
+const beforeStallMs = 500;
+
 const reportMs = 1_000;
 /** The API server declares the pods of a lost node ended after this time. */
 const lostNodeMs = 70_000;
@@ -212,9 +215,15 @@ export class SimDemand {
     world.note(() => `fault at ${id} for ${String(forMs)} ms: ${name}`);
     this.counts.faults += 1;
     // A worker that is cut off alone, or with a forwarder, loses its leases while the queue works.
-    const isForwarder = id !== primary.nodeId && id !== backup.nodeId;
-    const isWorkerCut = name.endsWith(" cut off") || (isForwarder && name.includes("cut off with"));
-    if (isWorkerCut) this.dependencies.promises.mayCountLapses = true;
+    const allowLapses = (): void => {
+      const isForwarder = id !== this.term?.primary.nodeId && id !== this.term?.backup?.nodeId;
+      const isWorkerCut =
+        name.endsWith(" cut off") || (isForwarder && name.includes("cut off with"));
+      if (isWorkerCut) this.dependencies.promises.mayCountLapses = true;
+    };
+    allowLapses();
+    // A planned term can make the pod a forwarder before the queue has stalled.
+    world.after(beforeStallMs, allowLapses);
     const cut = strike();
     if (cut) network.cut(cut, untilMs);
     // Two pods have no majority, so the worse side may go on, and all others wait.
