@@ -43,9 +43,10 @@ interface Channel {
 
 /**
  * A front that takes this long to confirm is not receiving. Its requests must stop renewing its
- * lease.
+ * lease. No write waits for this, but closing fails the front's own writes in flight. So it is
+ * longer than the pauses of a front or a relay that is short of CPU.
  */
-const overdueMs = leaseMs * driftFactor;
+const overdueMs = 3 * leaseMs;
 
 /** The leases and holders of one relief pod. A channel's number is never used again. */
 export class Leases {

@@ -13,8 +13,22 @@ test("a front that sends but does not confirm delays a write for one lease, and 
   leases.advance(1_030);
   expect(doneAtMs).toEqual([1_030]);
   expect(effects.at(-1)?.type).toBe("send");
-  leases.advance(1_130);
+  leases.advance(3_100);
   expect(effects.at(-1)).toEqual({ type: "close", channel: 1 });
+});
+
+test("a front that confirms 2 s late still gets the responses to its own writes", () => {
+  const effects: ChannelEffect[] = [];
+  const leases = new Leases((effect) => void effects.push(effect));
+  leases.open(1, 0);
+  leases.respond(1, { type: "response", id: 1 }, "ann", 0);
+  leases.invalidate(["ann"], { onDone: () => undefined }, 100);
+  leases.advance(2_100);
+  leases.confirmed(1, 2_100);
+  leases.advance(9_000);
+  const message = { type: "response", id: 2 } as const;
+  leases.respond(1, message, undefined, 9_000);
+  expect(effects.at(-1)).toEqual({ type: "send", channel: 1, message });
 });
 
 test("a write waits until the last millisecond of a closed front's lease", () => {
