@@ -47,8 +47,7 @@ export async function startRediSearch(): Promise<string> {
   const folder = temporaryFolder();
   const socket = join(folder, "redis.sock");
   const args = ["--port", "0", "--unixsocket", socket, "--save", "", "--dir", folder];
-  // Its garbage collector and its query timeout run by the clock. With them, a slow run has missed
-  // a record that matched.
+  // An oracle must not depend on timing, so it runs without garbage collection and query timeout.
   const loads = ["--loadmodule", searchModule, "NOGC", "TIMEOUT", "0", "--loadmodule", jsonModule];
   const child = spawn(join(cache, "server/bin/redis-server"), [...args, ...loads], {
     stdio: "ignore",

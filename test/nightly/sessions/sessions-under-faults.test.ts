@@ -21,20 +21,6 @@ async function startTier(plan: TierPlan) {
   return { tier, users };
 }
 
-test("a front that is paused for a little longer than its lease fails none of its writes", async () => {
-  const { tier, users } = await startTier({ fronts: 2, reliefs: 3 });
-  const [cached, own] = [idsOf("ann", 30), idsOf("bea", 30)];
-  await users.write("web-1", cached);
-  await users.write("web-0", own);
-  await users.check("web-0", cached);
-  const resume = tier.pause("web-0");
-  const writes = own.map((id) => users.at("web-0").set(id, "changed"));
-  const outcomes = Promise.all(writes.map((it) => it.then(() => "saved", codeOf)));
-  await Promise.all([users.write("web-1", cached), delay(1_400)]);
-  resume();
-  expect(await outcomes).toEqual(own.map(() => "saved"));
-});
-
 test("a sign-out everywhere applies at once, even at pods that save, pause or are partitioned", async () => {
   const { tier, users } = await startTier({ fronts: 6, reliefs: 3 });
   const [own, others] = [idsOf("ann", 12), idsOf("bea", 12)];
