@@ -398,7 +398,8 @@ export class TierProcesses {
         peer: { host },
         admin: { host },
         appSocket: join(folder, "app.sock"),
-        redisSocket: this.redisSocketOf(name),
+        // Otherwise all sidecars would open the Redis port, which only one of a machine can have.
+        redisSocket: this.fronts.includes(name) ? this.redisSocketOf(name) : "",
         readyFile: join(folder, "ready.json"),
       },
       discovery: { staticPeers },
