@@ -137,11 +137,13 @@ describe("the sidecar image", () => {
       "weak-lru-cache",
     ];
     expect(owners).toEqual(new Set([...ofTransport, ...ofLmdb, "wasmoon-lua5.1"]));
-    // A bundle names the file that each part of it comes from.
-    const [bundle = ""] = image("sidecar").layers.slice(-1);
-    const code = execFileSync("tar", ["xzOf", bundle, "app/sidecar"], { maxBuffer: 64e6 });
-    expect(code.includes("node_modules/fastify/")).toBe(true);
-    expect(code.includes("node_modules/@kubernetes/")).toBe(false);
+    const hasClient = (target: string): boolean => {
+      const [bundle = ""] = image(target).layers.slice(-1);
+      const code = execFileSync("tar", ["xzOf", bundle, `app/${target}`], { maxBuffer: 64e6 });
+      // A bundle has no comments that would name its packages, but it keeps the names of classes.
+      return code.includes("KubeConfig");
+    };
+    expect([hasClient("operator"), hasClient("sidecar")]).toEqual([true, false]);
   });
 });
 
