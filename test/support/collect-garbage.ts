@@ -5,5 +5,8 @@ import { runInNewContext } from "node:vm";
 /** Runs a full garbage collection. */
 export function collectGarbage(): void {
   setFlagsFromString("--expose-gc");
-  (runInNewContext("gc") as () => void)();
+  const collect = runInNewContext("gc") as () => void;
+  collect();
+  // Another thread frees the memory of buffers, and the next collection waits for it.
+  collect();
 }
