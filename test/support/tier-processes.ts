@@ -398,7 +398,7 @@ export class TierProcesses {
         peer: { host },
         admin: { host },
         appSocket: join(folder, "app.sock"),
-        // Otherwise all sidecars would open the Redis port, which only one of a machine can have.
+        // A sidecar with this socket also opens the Redis port, and these all run on one host.
         redisSocket: this.fronts.includes(name) ? this.redisSocketOf(name) : "",
         readyFile: join(folder, "ready.json"),
       },
