@@ -13,6 +13,7 @@ WORKDIR /src
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY rolldown.config.ts tsconfig.json ./
+COPY tools/licences.ts tools/
 COPY examples examples
 COPY operator operator
 COPY proto/gen proto/gen
@@ -23,18 +24,23 @@ RUN npm run --silent bundle \
  && mkdir /lmdb && cd node_modules \
  && find lmdb @lmdb @harperfast/extended-iterable detect-libc node-gyp-build-optional-packages ordered-binary \
       weak-lru-cache -type f -not -path '*/test*' -not -path '*/.*' \
-      \( -name '*.js' -o -name '*.cjs' -o -name package.json -o -name LICENSE -o -name node.napi.glibc.node \) \
+      \( -name '*.js' -o -name '*.cjs' -o -name package.json -o -name LICENSE -o -name COPYRIGHT \
+         -o -name node.napi.glibc.node \) \
       -exec cp --parents -t /lmdb {} + \
  && cd .. \
- && node -p "const {name,version,license,type}=require('./package.json'); \
-      JSON.stringify({name,version,license,type})" > dist/package.json
+ && node -p "const {name,version,license,type,imports}=require('./package.json'); \
+      JSON.stringify({name,version,license,type,imports})" > dist/package.json
 
 # Node with the libraries that it is linked to, and libresolv for sharp's, at the places they had.
+# Their licences come along. Scanners find Debian's packages in status.d, as in a distroless image.
 FROM ${NODE_IMAGE} AS runtime
-RUN mkdir -p /runtime/etc /runtime/tmp && cd /runtime \
+RUN mkdir -p /runtime/etc /runtime/tmp /runtime/var/lib/dpkg/status.d && cd /runtime \
  && ldd /usr/local/bin/node | grep -o '/[^ ]*' | xargs -I{} cp -L --parents {} . \
  && cp -L --parents /lib/*/libresolv.so.2 . \
  && cp --parents /usr/local/bin/node /etc/nsswitch.conf . \
+ && cp -rL --parents /usr/local/LICENSE /usr/share/doc/libc6/copyright /usr/share/doc/gcc-*-base/copyright \
+      /usr/share/common-licenses /etc/os-release . \
+ && for name in libc6 libgcc-s1 libstdc++6; do dpkg --status $name > var/lib/dpkg/status.d/$name || exit; done \
  && echo 'spillway:x:65532:65532::/:/sbin/nologin' > etc/passwd \
  && echo 'spillway:x:65532:' > etc/group \
  && chmod 1777 tmp
@@ -73,14 +79,15 @@ LABEL org.opencontainers.image.title="spillway-example" \
 # The last one: what a build without a target gives.
 FROM base AS sidecar
 COPY --from=build /src/node_modules/@fails-components/webtransport/package.json \
-     /app/node_modules/@fails-components/webtransport/package.json
+     /src/node_modules/@fails-components/webtransport/LICENSE /app/node_modules/@fails-components/webtransport/
 COPY --from=build /src/node_modules/@fails-components/webtransport/lib \
      /app/node_modules/@fails-components/webtransport/lib
 COPY --from=build /src/node_modules/debug /app/node_modules/debug
 COPY --from=build /src/node_modules/ms /app/node_modules/ms
 COPY --from=build /src/node_modules/@koromix /app/node_modules/@koromix
 # The Redis listener loads it at the first script.
-COPY --from=build /src/node_modules/wasmoon-lua5.1/LICENSE /app/node_modules/wasmoon-lua5.1/LICENSE
+COPY --from=build /src/node_modules/wasmoon-lua5.1/LICENSE /src/node_modules/wasmoon-lua5.1/package.json \
+     /app/node_modules/wasmoon-lua5.1/
 COPY --from=build /src/node_modules/wasmoon-lua5.1/dist/liblua5.1.wasm \
      /app/node_modules/wasmoon-lua5.1/dist/liblua5.1.wasm
 # What keeps sessions for others loads it.

@@ -1,11 +1,18 @@
 /** What the images run: one folder of JavaScript for each, with what it imports and nothing else. */
 import { defineConfig, type OutputOptions, type RolldownOptions } from "rolldown";
+import { licences } from "./tools/licences.ts";
 
 /**
- * The sidecar loads the files of the WebTransport package one by one, and the other two have native
- * libraries. The native part of koffi, `@koromix`, also stays beside a bundle.
+ * The sidecar loads the files of the WebTransport package one by one, and lmdb and sharp have native
+ * libraries. The native part of koffi, `@koromix`, also stays beside a bundle. `debug` uses
+ * `supports-color` if it finds it, and here it would find that of a development tool.
  */
-export const unbundledPackages = ["@fails-components/webtransport", "lmdb", "sharp"];
+export const unbundledPackages = [
+  "@fails-components/webtransport",
+  "lmdb",
+  "sharp",
+  "supports-color",
+];
 
 /**
  * V8 holds the source of each file in memory, with two bytes for each character unless all are
@@ -30,6 +37,7 @@ function bundle(name: string, input: readonly string[]): RolldownOptions {
     input: [...input],
     platform: "node",
     external: unbundledPackages,
+    plugins: [licences()],
     resolve: { alias: { spillway: `${import.meta.dirname}/sidecar/sdk/index.ts` } },
     output: { ...compactOutput, dir: `dist/bundle/${name}`, chunkFileNames: "[name].js" },
   };

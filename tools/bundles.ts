@@ -1,27 +1,32 @@
 /**
- * Writes the bundled parts of the npm package: the console's page, the command and the sidecar.
- * `npm run build` runs it. A bundled program starts with half the CPU time of a compiled one, which
- * loads a thousand files.
+ * Writes the code of the npm packages: the library, the command, the sidecar and the console.
+ * `npm run build` runs it, so that the tests run what users get. A bundled program starts with half
+ * the CPU time of a compiled one, which loads a thousand files.
  */
 import {
   existsSync,
+  globSync,
   mkdirSync,
-  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
-import { build } from "rolldown";
+import { basename, dirname, join } from "node:path";
+import { build, type BuildOptions } from "rolldown";
+import manifest from "../package.json" with { type: "json" };
 import { compactOutput, unbundledPackages } from "../rolldown.config.ts";
+import { libraryNodeVersion } from "../runtime/process/node-version.ts";
+import { licences } from "./licences.ts";
 
 /** The content of each file, by its path in dist/. */
 type Files = Record<string, string>;
 
 const top = join(import.meta.dirname, "..");
 const dist = join(top, "dist");
-const chunkFolder = "chunks";
+
+/** With a strict installer such as pnpm, only koffi itself can resolve its native part. */
+const installedPackages = [...unbundledPackages, "koffi"];
 
 function read(...parts: string[]): string {
   return readFileSync(join(...parts), "utf8");
@@ -50,37 +55,48 @@ async function consolePage(): Promise<Files> {
 }
 
 async function programs(): Promise<Files> {
-  const { output } = await build({
-    cwd: top,
+  return bundled("", {
     input: { "cli/main": "cli/main.ts", "sidecar/main": "sidecar/main.ts" },
+    external: installedPackages,
+    plugins: [licences(["preact", "uplot"])],
+    output: { ...compactOutput, chunkFileNames: "chunks/[name].js" },
+  });
+}
+
+/** It is not minified, because its lines appear in the stack traces of users' programs. */
+async function library(): Promise<Files> {
+  const entries = Object.values(manifest.exports).map(({ types, default: bundle }) => [
+    basename(bundle, ".js"),
+    types.replace(/^\.\/dist\/(.*)\.d\.ts$/, "$1.ts"),
+  ]);
+  // The library uses the program's own copies of these.
+  const shared = [/^@bufbuild\/protobuf($|\/)/, "express-session"];
+  return bundled("library/", {
+    input: Object.fromEntries(entries),
+    external: [...installedPackages, ...shared],
+    plugins: [licences()],
+    transform: { target: `node${libraryNodeVersion}` },
+    output: {
+      charset: "ascii",
+      comments: { legal: true, annotation: true, jsdoc: false },
+      chunkFileNames: "chunks/[name].js",
+    },
+  });
+}
+
+async function bundled(folder: string, options: BuildOptions): Promise<Files> {
+  const { output } = await build({
+    ...options,
+    cwd: top,
     platform: "node",
-    // With a strict installer such as pnpm, only koffi itself can resolve its native part.
-    external: [...unbundledPackages, "koffi"],
-    output: { ...compactOutput, chunkFileNames: `${chunkFolder}/[name].js` },
     write: false,
   });
-  const chunks = output.filter((it) => it.type === "chunk");
-  return {
-    ...Object.fromEntries(chunks.map((it) => [it.fileName, it.code])),
-    "THIRD-PARTY-LICENSES": licencesOf(chunks.flatMap((it) => it.moduleIds)),
-  };
+  return Object.fromEntries(
+    output.map((it) => [folder + it.fileName, it.type === "chunk" ? it.code : String(it.source)]),
+  );
 }
 
-/** Returns the licences of the packages that these modules belong to. */
-function licencesOf(modulePaths: readonly string[]): string {
-  const folders = modulePaths.flatMap((it) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(it) ?? []);
-  const notices = [...new Set(folders)].map((folder) => {
-    const manifest = JSON.parse(read(folder, "package.json")) as Record<string, string>;
-    const texts = readdirSync(folder)
-      .filter((name) => /^(licen[cs]e|notice|copying)/i.test(name))
-      .map((name) => read(folder, name));
-    const { name, version, license } = manifest;
-    return [`===== ${name} ${version} (${license})`, ...texts].join("\n\n");
-  });
-  return `${[...new Set(notices)].sort().join("\n\n")}\n`;
-}
-
-const files = { ...(await consolePage()), ...(await programs()) };
+const files = { ...(await consolePage()), ...(await programs()), ...(await library()) };
 for (const [name, text] of Object.entries(files)) {
   const path = join(dist, name);
   mkdirSync(dirname(path), { recursive: true });
@@ -89,6 +105,6 @@ for (const [name, text] of Object.entries(files)) {
   writeFileSync(`${path}.${process.pid}`, text);
   renameSync(`${path}.${process.pid}`, path);
 }
-for (const name of readdirSync(join(dist, chunkFolder))) {
-  if (!(`${chunkFolder}/${name}` in files)) rmSync(join(dist, chunkFolder, name));
+for (const name of globSync(["chunks/*.js", "library/**/*.js"], { cwd: dist })) {
+  if (!(name in files)) rmSync(join(dist, name));
 }

@@ -7,6 +7,7 @@ const getKubernetes = "node_modules/.bin/node test/pods/programs.ts";
 export const runSteps = [
   "npm test",
   "npm run check",
+  "actionlint",
   "npm run test:programs",
   "npm run test:python",
   "npm run test:porcupine",
@@ -31,6 +32,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   breaks: files("breaks"),
   browser: files("browser"),
   pages: files("pages"),
+  release: [getKubernetes, ...files("release")],
   sessions: files("sessions"),
   work: files("work"),
   frameworks: ["npm run test:frameworks"],

@@ -30,10 +30,3 @@ test.each(programs.map(({ text }, index) => [index + 1, text, said[index]] as co
     expect(stdout.trim().split("\n")).toEqual(lines);
   },
 );
-
-test("the package has the licences of the packages that it bundles", () => {
-  const text = readFileSync(join(cwd, "node_modules/spillway/dist/THIRD-PARTY-LICENSES"), "utf8");
-  for (const name of ["fastify", "@kubernetes/client-node"]) {
-    expect(text).toContain(readFileSync(join(top, "node_modules", name, "LICENSE"), "utf8"));
-  }
-});

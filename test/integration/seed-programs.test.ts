@@ -32,7 +32,7 @@ const edits: readonly Edit[] = [
 ];
 
 const folder = usersFolder(["@types/node"]);
-const cli = "node_modules/spillway/dist/cli/main.js";
+const cli = "node_modules/spillway-cli/dist/cli/main.js";
 
 beforeAll(() => {
   cpSync(join(repository, "test/support/seed-programs"), folder, { recursive: true });

@@ -64,7 +64,7 @@ export function buildImage(
     ...(target === undefined ? [] : ["--target", target]),
     ...(fresh ? ["--no-cache"] : []),
   ];
-  if (existsSync(join(clusterCache, "images/node24.tar"))) {
+  if (existsSync(join(clusterCache, "images/node-24.tar"))) {
     const script = join(clusterScripts, "build-image.sh");
     // Without a registry, the scripts make a base image with this name.
     const base = ["--build-arg", "NODE_IMAGE=node:24-trixie-slim"];

@@ -4,8 +4,8 @@ import { join } from "node:path";
 
 const scratch = join(import.meta.dirname, "../../tmp");
 
-/** The npm package of the latest build, once a test has packed it. */
-export const packedArchive = join(scratch, "package.tgz");
+/** The folder with the npm packages of the latest build, once a test has packed them. */
+export const packedFolder = join(scratch, "packages");
 
 /**
  * Builds dist/ before the first test, because tests with processes run what ships. A type error is
@@ -17,7 +17,7 @@ export function setup(): void {
   process.env["SPILLWAY_TESTS_BUILT_BY"] = String(process.pid);
   // Child processes inherit it, and then compile each module only once.
   process.env["NODE_COMPILE_CACHE"] ??= join(scratch, "compile-cache");
-  rmSync(packedArchive, { force: true });
+  rmSync(packedFolder, { force: true, recursive: true });
   const { error } = spawnSync("npm", ["run", "--silent", "build"], { stdio: "inherit" });
   if (error !== undefined) throw error;
 }

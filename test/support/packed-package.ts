@@ -1,4 +1,4 @@
-/** Installs the package as a user gets it, with only the packed files and their dependencies. */
+/** Installs the npm packages as a user gets them: the packed files and their dependencies. */
 import { execFileSync } from "node:child_process";
 import {
   existsSync,
@@ -12,31 +12,51 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll } from "vitest";
+import { npmArchives } from "../../tools/release/npm-packages.ts";
 import { top } from "../tidy/tree.ts";
-import { packedArchive } from "./build-once.ts";
+import { packedFolder } from "./build-once.ts";
 
-/** Packing takes seconds, so the files of a run share the archive. Two of them may pack at once. */
-function pack(): void {
-  mkdirSync(dirname(packedArchive), { recursive: true });
-  const draft = mkdtempSync(`${packedArchive}-`);
-  const args = ["pack", "--ignore-scripts", "--silent", "--pack-destination", draft];
-  const name = execFileSync("npm", args, { cwd: top, encoding: "utf8" }).trim();
-  renameSync(join(draft, name), packedArchive);
-  rmSync(draft, { recursive: true });
+type PackageName = keyof typeof npmArchives;
+
+/**
+ * Packing takes seconds, so the files of a run share the archives. Two of them may pack at once.
+ * @returns the path of a package's archive.
+ */
+export function packedArchive(name: PackageName): string {
+  if (!existsSync(packedFolder)) {
+    mkdirSync(dirname(packedFolder), { recursive: true });
+    const draft = mkdtempSync(`${packedFolder}-`);
+    const release = ["tools/release/main.ts", "--dry-run", "--out", draft, "npm"];
+    execFileSync(process.execPath, release, { cwd: top });
+    try {
+      renameSync(draft, packedFolder);
+    } catch (error) {
+      if (!existsSync(packedFolder)) throw error;
+      rmSync(draft, { recursive: true });
+    }
+  }
+  return join(packedFolder, npmArchives[name]);
 }
 
 /**
- * Unpacks it into `node_modules` of a folder. Other packages are symlinks, so this needs no
- * registry.
- * @param others packages that the user installs beside it.
+ * Unpacks the packages into `node_modules` of a folder. Other packages are symlinks, so this needs
+ * no registry.
+ * @param others packages that the user installs beside them.
  */
-export function installPacked(folder: string, others: readonly string[] = []): void {
-  const own = join(folder, "node_modules/spillway");
-  mkdirSync(own, { recursive: true });
-  const { dependencies } = JSON.parse(readFileSync(join(top, "package.json"), "utf8"));
-  if (!existsSync(packedArchive)) pack();
-  execFileSync("tar", ["-xf", packedArchive, "--strip-components=1"], { cwd: own });
-  for (const name of [...Object.keys(dependencies), ...others]) {
+export function installPacked(
+  folder: string,
+  others: readonly string[] = [],
+  packages: readonly PackageName[] = ["spillway", "spillway-cli"],
+): void {
+  const linked = new Set(others);
+  for (const name of packages) {
+    const own = join(folder, "node_modules", name);
+    mkdirSync(own, { recursive: true });
+    execFileSync("tar", ["-xf", packedArchive(name), "--strip-components=1"], { cwd: own });
+    const { dependencies } = JSON.parse(readFileSync(join(own, "package.json"), "utf8"));
+    for (const dependency of Object.keys(dependencies)) linked.add(dependency);
+  }
+  for (const name of linked) {
     const link = join(folder, "node_modules", name);
     mkdirSync(dirname(link), { recursive: true });
     symlinkSync(join(top, "node_modules", name), link);

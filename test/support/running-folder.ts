@@ -90,7 +90,7 @@ export async function startFolder(
   flags: readonly string[] = [],
 ): Promise<RunningFolder> {
   // As npx does, it takes the package that is installed in the folder.
-  const installed = join(folder, "node_modules/spillway/dist/cli/main.js");
+  const installed = join(folder, "node_modules/spillway-cli/dist/cli/main.js");
   const up = spawn(
     process.execPath,
     [existsSync(installed) ? installed : cli, "up", folder, ...flags],

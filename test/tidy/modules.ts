@@ -162,7 +162,7 @@ const sidecarModules: readonly Module[] = [
       "sidecar/sessions/store",
       "sidecar/refusals",
     ],
-    ["@bufbuild/protobuf", "fastify", "koffi", "wasmoon-lua5.1"],
+    ["@bufbuild/protobuf", "fastify", "koffi"],
   ),
   ioModule(
     "sidecar/node",

@@ -16,6 +16,7 @@ const fixedNames = new Set([
   "Dockerfile",
   "Chart.yaml",
   "NOTES.txt",
+  "ISSUE_TEMPLATE",
 ]);
 const dumpNames = /^(util|utils|helper|helpers|common|misc|types|shared|lib|enums|constants)$/;
 
@@ -28,8 +29,8 @@ export function nameFindings(path: string): Finding[] {
   const file = parts.at(-1) ?? "";
   const isBufs = /\.proto$|(^|\/)gen\/.*_pb\.ts$/.test(path);
   const isPythons = /^[a-z0-9_]+\.pyi?$/.test(file);
-  if (fixedNames.has(file) || isBufs || isPythons) parts.pop();
-  for (const part of parts) {
+  if (isBufs || isPythons) parts.pop();
+  for (const part of parts.filter((it) => !fixedNames.has(it))) {
     const stem = part === file ? part.split(".").filter((piece) => piece !== "") : [part];
     for (const piece of stem) {
       if (kebab.test(piece)) continue;

@@ -1,9 +1,9 @@
 /**
  * The files of helm/spillway that are made from the source: values, their schema, the templates
- * with roles, policies and definitions, versions. `npm run chart` writes them; test/tidy compares
+ * with roles, policies and definitions. `npm run chart` writes them; test/tidy compares
  * them with what is committed.
  */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { format } from "node:util";
 import { create, toBinary } from "@bufbuild/protobuf";
@@ -178,21 +178,9 @@ function testContractTemplate(): string {
   return madeTemplate + namedTemplate("spillway.testContract", templateText(contract, []));
 }
 
-/** Chart.yaml with the version of the package: there is one version of everything. */
-function chartFile(): string {
-  const { version } = JSON.parse(readFileSync(join(top, "package.json"), "utf8")) as {
-    readonly version: string;
-  };
-  return readFileSync(join(top, chart, "Chart.yaml"), "utf8")
-    .replace(/^version: .*$/m, `version: ${version}`)
-    .replace(/^appVersion: .*$/m, `appVersion: ${version}`)
-    .replaceAll(/(image: spillway-[a-z]+):.*$/gm, `$1:${version}`);
-}
-
 /** @returns path → text of every file of the chart that is made. */
 export function chartFiles(): Record<string, string> {
   return {
-    [`${chart}/Chart.yaml`]: chartFile(),
     [`${chart}/README.md`]: chartPage(made),
     [`${chart}/values.yaml`]: valuesFile(made),
     [`${chart}/values.schema.json`]: valuesSchemaFile(),

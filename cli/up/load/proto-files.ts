@@ -163,6 +163,16 @@ type BufResult =
   | { readonly ok: true; readonly output: Uint8Array }
   | { readonly ok: false; readonly errors: string };
 
+/** The command's package depends on buf. The library's does not, because buf is very large. */
+function bufPath(): string {
+  try {
+    return createRequire(import.meta.url).resolve("@bufbuild/buf/bin/buf");
+  } catch {
+    const text = "the manifests name protobuf messages, and their compiler is not installed";
+    throw new LocalError("PROTO_INVALID", [{ text, remedy: "Run npm install @bufbuild/buf." }]);
+  }
+}
+
 async function runBuf(
   args: readonly string[],
   options: {
@@ -171,8 +181,7 @@ async function runBuf(
     readonly input?: Uint8Array;
   },
 ): Promise<BufResult> {
-  const bin = createRequire(import.meta.url).resolve("@bufbuild/buf/bin/buf");
-  const child = spawn(process.execPath, [bin, ...args], {
+  const child = spawn(process.execPath, [bufPath(), ...args], {
     cwd: options.cwd,
     env: { ...options.environment },
     timeout: compileTimeoutMs,

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type CheckLine, runChecks } from "../../../cli/cluster/index.ts";
+import { packageVersion } from "../../../runtime/process/package-version.ts";
 import { type Cluster, startCluster } from "../../cluster/index.ts";
 import { chartFolder, helm } from "./helm.ts";
 
@@ -28,7 +29,7 @@ async function check(operatorNamespace = "spillway-system"): Promise<CheckLine[]
   const kubeconfig = { path: cluster.admin.kubeconfig };
   const nowEpochMs = Date.now();
   const options = { kubeconfig, namespace: undefined, operatorNamespace, nowEpochMs };
-  return await runChecks({ ...options, version: "0.1.0" });
+  return await runChecks({ ...options, version: packageVersion() });
 }
 
 async function lineOf(subject: string): Promise<CheckLine | undefined> {

@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Json } from "../../support/manifests.ts";
+import { packageVersion } from "../../../runtime/process/package-version.ts";
 import { top } from "../../tidy/tree.ts";
 import { idOf, objectsOf, tryHelm } from "./helm.ts";
 import { commandsUnder } from "./page-commands.ts";
@@ -70,8 +71,8 @@ describe("the instructions for installing without Helm", () => {
 
   test("take the images from the given registry", () => {
     expect(imagesOf(objects)).toEqual([
-      `${registry}/spillway-sidecar:0.1.0`,
-      `${registry}/spillway-operator:0.1.0`,
+      `${registry}/spillway-sidecar:${packageVersion()}`,
+      `${registry}/spillway-operator:${packageVersion()}`,
     ]);
   });
 });
@@ -79,7 +80,7 @@ describe("the instructions for installing without Helm", () => {
 test("all images of the example come from the given registry", () => {
   const command = beforeKubectl("The first work", "sed ");
   const made = execFileSync("sh", ["-ec", command], { cwd: top, encoding: "utf8" });
-  expect(imagesOf(objectsOf(made))).toEqual([`${registry}/spillway-example:0.1.0`]);
+  expect(imagesOf(objectsOf(made))).toEqual([`${registry}/spillway-example:${packageVersion()}`]);
 });
 
 test("the advice for GitOps names each field that the operator writes in objects from Git", () => {

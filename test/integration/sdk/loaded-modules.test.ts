@@ -1,5 +1,6 @@
 /** What a program pays for: with a sidecar the SDK loads no node, no server, no logger. */
 import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { repository } from "../../support/running-folder.ts";
 
@@ -20,8 +21,14 @@ test("a program that uses a sidecar loads neither the node nor what only the nod
   const args = ["--input-type=module", "--eval", program];
   const output = execFileSync(process.execPath, args, { cwd: repository, encoding: "utf8" });
   const urls = JSON.parse(output) as string[];
-  expect(urls.some((url) => url.includes("dist/sidecar/sdk/index.js"))).toBe(true);
-  const notNeeded =
-    /sidecar\/(node|transport|multicast|core\/work)\/|pino|prom-client|webtransport/;
-  expect(urls.filter((url) => notNeeded.test(url))).toEqual([]);
+  // The bundler begins the code of each source file with its path, as a comment.
+  const sources = urls
+    .filter((url) => url.startsWith("file:"))
+    .flatMap((url) => [
+      url,
+      ...(readFileSync(new URL(url), "utf8").match(/(?<=^\/\/ ).*/gm) ?? []),
+    ]);
+  expect(sources).toContain("sidecar/sdk/work/demand.ts");
+  const notNeeded = /^sidecar\/(node|peers)\/|^node_modules\/|^file:.*(webtransport|koffi|lmdb)/;
+  expect(sources.filter((path) => notNeeded.test(path))).toEqual([]);
 });

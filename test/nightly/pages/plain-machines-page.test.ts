@@ -33,7 +33,7 @@ class Hosts {
   constructor() {
     const bin = join(installed, "node_modules/.bin");
     mkdirSync(bin, { recursive: true });
-    chmodSync(join(installed, "node_modules/spillway/dist/cli/main.js"), 0o755);
+    chmodSync(join(installed, "node_modules/spillway-cli/dist/cli/main.js"), 0o755);
     symlinkSync("../spillway/dist/cli/main.js", join(bin, "spillway"));
     const scp = `#!/bin/bash\nto="\${!#}"; cp "\${@:1:$#-1}" "${this.#root}/\${to/://}"\n`;
     writeFileSync(join(this.#root, "scp"), scp, { mode: 0o755 });

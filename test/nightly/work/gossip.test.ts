@@ -49,7 +49,7 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
   "gossip on plain hosts",
   () => {
     beforeAll(() => {
-      const certs = ["node_modules/spillway/dist/cli/main.js", "certs", "."];
+      const certs = ["node_modules/spillway-cli/dist/cli/main.js", "certs", "."];
       execFileSync(process.execPath, [...certs, "--service", "my-service"], { cwd: folder });
       execFileSync(process.execPath, [...certs, "single"], { cwd: folder });
       writeFileSync(join(folder, "package.json"), '{ "type": "module" }');

@@ -33,6 +33,11 @@ const timeout = 600_000;
 /** Where paths inside of images are written down. */
 const startingPlaces = ["helm/spillway/templates/", "operator/injection/", "examples/thumbnails/"];
 
+const ofGlibcOrGcc = /^(ld|lib(c|m|dl|pthread|resolv|gcc|stdc\+\+))$/;
+
+/** These have the licence of the package that loads them. That of libvips is in its README. */
+const nativeParts = /@koromix\/koffi-|@lmdb\/lmdb-|@img\/sharp-libvips-/;
+
 const folders: string[] = [];
 
 /** Reads an OCI archive. */
@@ -89,6 +94,34 @@ describe.each([...imageTargets])("the image %s", (target) => {
     expect(files).toContain("usr/local/bin/node");
     const unwanted = /(^|\/)(npm|npx|corepack)(\/|$)|\.map$|\.test\.|(^|\/)typescript\//;
     expect(files.filter((file) => unwanted.test(file))).toEqual([]);
+  });
+
+  test("carries the licences of Node, the system's libraries, its bundle and its packages", () => {
+    const { files } = image(target);
+    const libraries = files.flatMap(
+      (file) => /^lib[^/]*\/.*?([a-z+]+)[^/]*\.so/.exec(file)?.[1] ?? [],
+    );
+    expect(
+      libraries.filter((name) => !ofGlibcOrGcc.test(name)),
+      "their licences",
+    ).toEqual([]);
+    const bundle = target === "example" ? "app" : `app/${target}`;
+    expect(files).toEqual(
+      expect.arrayContaining([
+        "app/LICENSE",
+        `${bundle}/THIRD-PARTY-LICENSES`,
+        "usr/local/LICENSE",
+        "usr/share/doc/libc6/copyright",
+        expect.stringMatching(/^usr\/share\/doc\/gcc-\d+-base\/copyright$/),
+        "usr/share/common-licenses/LGPL-2.1",
+        "var/lib/dpkg/status.d/libc6",
+      ]),
+    );
+    const unlicensed = files
+      .filter((file) => /^app\/node_modules\/(@[^/]+\/)?[^@/]+\/$/.test(file))
+      .filter((folder) => !nativeParts.test(folder))
+      .filter((folder) => !files.some((file) => /^licen[cs]e/i.test(file.replace(folder, ""))));
+    expect(unlicensed).toEqual([]);
   });
 
   test("has labels", () => {

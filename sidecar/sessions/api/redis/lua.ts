@@ -164,7 +164,7 @@ export class Lua {
     const imports = new Proxy(env, {
       get: (_, name) => env[name] ?? (() => exceeded("its sandbox")),
     });
-    const path = createRequire(import.meta.url).resolve("wasmoon-lua5.1/dist/liblua5.1.wasm");
+    const path = createRequire(import.meta.url).resolve("#lua");
     const module = new WebAssembly.Module(readFileSync(path));
     return new WebAssembly.Instance(module, { env: imports, wasi_snapshot_preview1: imports })
       .exports;

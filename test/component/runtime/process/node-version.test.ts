@@ -2,14 +2,19 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { nodeVersionProblem } from "../../../../runtime/process/node-version.ts";
+import {
+  commandNodeVersion,
+  libraryNodeVersion,
+  nodeVersionProblem,
+} from "../../../../runtime/process/node-version.ts";
 import { repository } from "../../../support/running-folder.ts";
 
-test("Node 24 and later is accepted, and an older version gets an error message", () => {
-  for (const version of ["24.0.0", "24.21.0", "100.1.0"]) {
-    expect(nodeVersionProblem(version)).toBeUndefined();
+test("a version is compared by its numbers, and an older one gets an error message", () => {
+  for (const version of ["22.15.0", "22.100.1", "24.0.0", "100.1.0"]) {
+    expect(nodeVersionProblem(version, "22.15")).toBeUndefined();
   }
-  expect(nodeVersionProblem("20.20.2")).toMatch(/Node 24 .*20\.20\.2/);
+  expect(nodeVersionProblem("22.9.0", "22.15")).toMatch(/Node 22\.15 .*22\.9\.0/);
+  expect(nodeVersionProblem("23.11.0", "24")).toMatch(/Node 24 .*23\.11\.0/);
 });
 
 /** An older Node lacks this, and a package that needs it fails as soon as it runs. */
@@ -19,16 +24,16 @@ const older = `
   Object.defineProperty(zlib, "createZstdDecompress", { value: undefined });`;
 
 test.each([
-  ["the command", "cli/main.js", 2],
-  ["a program that imports the package", "sidecar/sdk/index.js", 1],
+  ["the command", "cli/main.js", 2, commandNodeVersion],
+  ["a program that imports the package", "library/index.js", 1, libraryNodeVersion],
 ])(
   "%s exits with the version error on an older Node, before it uses newer APIs",
-  (_, file, code) => {
+  (_, file, code, oldest) => {
     const hooks = ["--import", `data:text/javascript,${encodeURIComponent(older)}`];
     const args = [...hooks, join(repository, "dist", file)];
     const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
     expect([status, stdout]).toEqual([code, ""]);
-    expect(stderr).toContain(nodeVersionProblem("20.20.2"));
+    expect(stderr).toContain(nodeVersionProblem("20.20.2", oldest));
   },
 );
 
@@ -37,5 +42,5 @@ test("package.json requires Node 24, and has a supported Node as a dev dependenc
     readFileSync(join(repository, "package.json"), "utf8"),
   ) as { engines: { node: string }; devDependencies: { node: string } };
   expect(engines.node).toBe(">=24");
-  expect(nodeVersionProblem(devDependencies.node)).toBeUndefined();
+  expect(nodeVersionProblem(devDependencies.node, commandNodeVersion)).toBeUndefined();
 });

@@ -1,0 +1,32 @@
+version: 2
+updates:
+  - package-ecosystem: npm
+    directory: /
+    schedule:
+      interval: weekly
+    cooldown:
+      default-days: 7
+    groups:
+      tools:
+        dependency-type: development
+      shipped:
+        dependency-type: production
+        # Our patches at run time are tested with one version of it, so it gets its own review.
+        exclude-patterns: ["@fails-components/webtransport"]
+  - package-ecosystem: pip
+    directory: /clients/python
+    schedule:
+      interval: monthly
+    groups:
+      python:
+        patterns: ["*"]
+    # Its generated code sets the oldest protobuf that users can have.
+    ignore:
+      - dependency-name: grpcio-tools
+  - package-ecosystem: github-actions
+    directory: /
+    schedule:
+      interval: monthly
+    groups:
+      actions:
+        patterns: ["*"]

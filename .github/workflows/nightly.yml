@@ -1,0 +1,36 @@
+name: nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  nightly:
+    strategy:
+      fail-fast: false
+      matrix:
+        # These are the parts of test/ci/parts.ts.
+        part:
+          - benchmarks
+          - breaks
+          - browser
+          - chart
+          - cluster
+          - frameworks
+          - pages
+          - pods-install
+          - pods-load
+          - pods-operator
+          - pods-queues
+          - pods-session-faults
+          - pods-sessions
+          - python-servers
+          - release
+          - seeds
+          - sessions
+          - tortures
+          - work
+    uses: ./.github/workflows/debian.yml
+    with:
+      command: .ci/nightly ${{ matrix.part }}

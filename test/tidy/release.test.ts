@@ -1,0 +1,100 @@
+/** What a release consists of. test/nightly/release installs its files as a user does. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { parse } from "yaml";
+import manifest from "../../package.json" with { type: "json" };
+import { registry, repository } from "../../tools/release/destination.ts";
+import { releaseFiles } from "../../tools/release/parts.ts";
+import { filesAtVersion } from "../../tools/release/set-version.ts";
+import { nightlyParts } from "../ci/parts.ts";
+import { packedArchive } from "../support/packed-package.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+import { runTool } from "./run-tool.ts";
+import { readFiles, top } from "./tree.ts";
+
+const tar = (...args: string[]): string =>
+  execFileSync("tar", args, { encoding: "utf8", maxBuffer: 64 << 20 });
+
+const packages = ["spillway", "spillway-cli"] as const;
+const licencesOf = (name: (typeof packages)[number]): string =>
+  tar("-xOf", packedArchive(name), "package/dist/THIRD-PARTY-LICENSES");
+
+describe.each(packages)("the npm package %s", (name) => {
+  test("passes publint", async () => {
+    const args = ["--strict", packedArchive(name)];
+    const { output, exitCode } = await runTool("node_modules/.bin/publint", args);
+    expect(exitCode, output).toBe(0);
+  });
+
+  test("has no source maps, no state of the compiler and no tests", () => {
+    const files = tar("-tf", packedArchive(name)).split("\n");
+    expect(files).toContain("package/LICENSE");
+    expect(files.filter((it) => /\.map$|\.tsbuildinfo$|\.test\./.test(it))).toEqual([]);
+  });
+
+  test("has the licences of the packages that it bundles", () => {
+    for (const bundled of ["fastify", "wasmoon-lua5.1"]) {
+      const licence = readFileSync(join(top, "node_modules", bundled, "LICENSE"), "utf8");
+      expect(licencesOf(name)).toContain(licence);
+    }
+  });
+});
+
+describe("the library's types", () => {
+  test("pass attw", async () => {
+    const args = [packedArchive("spillway"), "--profile", "esm-only", "--no-definitely-typed"];
+    const { output, exitCode } = await runTool("node_modules/.bin/attw", args);
+    expect(exitCode, output).toBe(0);
+  });
+
+  test("import no package that is inside the bundle", () => {
+    const types = tar("-xOf", packedArchive("spillway"), "--wildcards", "*.d.ts");
+    const imported = types.match(/(?<=^import .*")(?!node:)(@[\w-]+\/)?[\w-]+(?=[/"])/gm);
+    expect(new Set(imported)).toEqual(
+      new Set(["@bufbuild/protobuf", "@fastify/session", "express-session"]),
+    );
+  });
+});
+
+test("the nightly workflow runs every nightly part", () => {
+  const { jobs } = parse(readFileSync(join(top, ".github/workflows/nightly.yml"), "utf8"));
+  expect(jobs.nightly.strategy.matrix.part).toEqual(Object.keys(nightlyParts).sort());
+});
+
+describe("a release", () => {
+  const release = (...args: string[]) =>
+    spawnSync(process.execPath, ["tools/release/main.ts", ...args], { cwd: top, encoding: "utf8" });
+
+  test("has an SBOM with every bundled package, and without the tools", () => {
+    const folder = temporaryFolder();
+    expect(release("--dry-run", "--out", folder, "sbom").stderr).toBe("");
+    const { components } = JSON.parse(readFileSync(join(folder, releaseFiles.sbom), "utf8")) as {
+      components: { name: string; version: string }[];
+    };
+    const listed = components.map(({ name, version }) => `${name} ${version}`);
+    const bundled = packages.flatMap((it) => licencesOf(it).match(/(?<=^===== )\S+ \S+/gm) ?? []);
+    expect(bundled.length).toBeGreaterThan(100);
+    expect(bundled.filter((it) => !listed.includes(it))).toEqual([]);
+    expect(components.map(({ name }) => name)).not.toContain("vitest");
+  });
+
+  test("names its registry and its repository in one file", () => {
+    const naming = readFiles(/\.(ts|json|md|ya?ml|toml|py|sh)$|Dockerfile/)
+      .filter(({ text }) => text.includes(registry) || text.includes(repository))
+      .map(({ path }) => path);
+    expect(naming).toEqual(["tools/release/destination.ts"]);
+  });
+
+  test("leaves the old version in no manifest and no page", () => {
+    const changed = new Map(filesAtVersion(manifest.version, "99.0.0").map((it) => [it.path, it]));
+    const versioned = ["Dockerfile", "clients/python/pyproject.toml", "helm/spillway/Chart.yaml"];
+    expect([...changed.keys()]).toEqual(expect.arrayContaining(versioned));
+    const old = new RegExp(`(?<![\\d.])${manifest.version.replaceAll(".", "\\.")}(?!\\.?\\d)`);
+    const stale = readFiles(/^(?!test\/|CHANGELOG).*(\.(md|ya?ml|toml|py)|Dockerfile)$/)
+      .filter((file) => old.test((changed.get(file.path) ?? file).text))
+      .map(({ path }) => path);
+    expect(stale).toEqual([]);
+  });
+});
