@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import datetime
 from numbers import Integral
-from typing import Any, Generic, Self, TypedDict, TypeVar, Unpack, cast
+from typing import Any, ClassVar, Generic, Self, TypedDict, TypeVar, Unpack, cast
 
 from spillway._contract import Contract, Request, Result
 from spillway._errors import (
@@ -225,6 +225,9 @@ _AnyTicket = TypeVar("_AnyTicket", bound=_Ticket[Any])
 
 
 class _Demand(Generic[Request, Result]):
+    _stand_in: ClassVar[Callable[["_Demand[Any, Any]"], Producer] | None] = None
+    """Makes the producers while a test environment is open (testing.py)."""
+
     def __init__(
         self,
         name: str,
@@ -272,6 +275,8 @@ class _Demand(Generic[Request, Result]):
         with self._lock():
             if self._is_closed:
                 raise closed_error()
+            if _Demand._stand_in is not None:
+                return _Demand._stand_in(self)
             if process not in self._producers:
                 handler, loop = None if self._on_outcome is None else self._handle, None
                 with suppress(RuntimeError):  # No loop is running.
@@ -405,7 +410,7 @@ class _Demand(Generic[Request, Result]):
                 f"The item has {size_bytes} bytes, but no Demand takes more than "
                 f"{MAX_COMMAND_BYTES}. Send less, for example a link to the data.",
             )
-        return Entry(add, len(payload))
+        return Entry(add, len(payload), options if _Demand._stand_in else None)
 
 
 def _epoch_ms(run_at: datetime | None) -> int | None:

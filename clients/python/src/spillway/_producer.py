@@ -21,6 +21,7 @@ import time
 from collections import OrderedDict, deque
 from collections.abc import Callable, MutableMapping
 from contextlib import suppress
+from typing import Any
 from weakref import WeakValueDictionary
 
 from spillway._awaitables import await_in_thread
@@ -39,8 +40,10 @@ _LOOKUP_SECONDS = 20.0
 class Entry:
     """One add, from the call until its outcome."""
 
-    def __init__(self, add: pb.Add | None, size_bytes: int) -> None:
+    def __init__(self, add: pb.Add | None, size_bytes: int, options: Any = None) -> None:
         self.add = add
+        # Only a test environment needs the options as they were given.
+        self.options = options
         self.size_bytes = size_bytes
         self.number = 0
         self.waiting_since = time.monotonic()

@@ -32,7 +32,7 @@ from contextlib import (
 from contextvars import ContextVar
 from datetime import UTC, datetime
 from functools import partial
-from typing import Any, Protocol, TypeVar, overload
+from typing import Any, ClassVar, Protocol, TypeVar, overload
 
 from spillway import _forks
 from spillway._awaitables import await_in_thread, resolve
@@ -148,9 +148,12 @@ class _WorkStream(Stream):
         self._is_drained = self._is_grace_over = self._is_stuck = False
         self._idle = threading.Condition(self.lock)
         self._queue: queue.SimpleQueue[Attempt | None] = queue.SimpleQueue()
-        self._loop = asyncio.get_running_loop()
+        self._loop: Any = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
+
+    def start(self) -> None:
+        self._loop = asyncio.get_running_loop()
         self._thread.start()
 
     def report(self, attempt: Attempt, progress: str) -> None:
@@ -279,9 +282,12 @@ class _WorkStream(Stream):
 
     def _work(self) -> None:
         while (attempt := self._queue.get()) and not self.is_inherited():
-            attempt._thread_id = threading.get_ident()
-            with self._attempting(attempt) as settle:
-                self._complete(settle, self._run_plain(attempt, self._request(attempt)))
+            self._work_plain(attempt)
+
+    def _work_plain(self, attempt: Attempt) -> None:
+        attempt._thread_id = threading.get_ident()
+        with self._attempting(attempt) as settle:
+            self._complete(settle, self._run_plain(attempt, self._request(attempt)))
 
     async def _work_async(self, attempt: Attempt) -> None:
         with self._attempting(attempt) as settle, self._interruptible(attempt):
@@ -444,6 +450,9 @@ class Worker:
             runs in the event loop. If it suppresses an exception, the result is None.
     """
 
+    _stand_in: ClassVar[Callable[["Worker"], None] | None] = None
+    """Takes the workers that start while a test environment is open (testing.py)."""
+
     def __init__(
         self,
         *,
@@ -496,6 +505,8 @@ class Worker:
             SpillwayError: `WORKER_STUCK`, if cancelled functions have held all slots of a
                 Capability for a minute. The process ends 5 s later, even if this is caught.
         """
+        if Worker._stand_in is not None:
+            return Worker._stand_in(self)
         stuck: list[SpillwayError] = []
         has_finished = threading.Event()
 
@@ -533,6 +544,9 @@ class Worker:
 
         It warns of hung functions, but never ends the process.
         """
+        if Worker._stand_in is not None:
+            Worker._stand_in(self)
+            await asyncio.Event().wait()
         await self._serve(None)
 
     async def _serve(self, give_up: Callable[[SpillwayError], None] | None) -> None:
@@ -550,6 +564,8 @@ class Worker:
             _WorkStream(socket, name, *rest, self._middleware)
             for name, rest in self._capabilities.items()
         ]
+        for stream in streams:
+            stream.start()
         _forks.daemon("watchdog", _watch, streams, stopped, give_up).start()
         try:
             await asyncio.Event().wait()

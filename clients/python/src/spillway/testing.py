@@ -1,0 +1,261 @@
+"""Tests an application without a sidecar: it records adds, and runs functions in this process.
+
+There is no queue and no clock here. Keys, priorities, deadlines and limits have no effect.
+"""
+
+import asyncio
+import inspect
+import secrets
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from contextvars import copy_context
+from dataclasses import dataclass, field
+from typing import Any, Self, cast
+
+from spillway._awaitables import await_in_thread
+from spillway._contract import Contract
+from spillway._demand import AddOptions, Outcome, _Demand, _read_outcome
+from spillway._errors import RejectError, SpillwayError
+from spillway._producer import Entry, Lookup, Producer
+from spillway._worker import Attempt, Worker, _WorkStream
+from spillway.app.v1 import work_pb2 as pb
+
+__all__ = ["AddedItem", "Environment"]
+
+_MAX_ADDED_IN_RUN = 10_000
+
+
+@dataclass
+class AddedItem:
+    """An item that the application has added.
+
+    Attributes:
+        ticket: The id of the item.
+        request: The request as a worker gets it.
+        options: The options of the add that were not None.
+        state: One of the states of `ItemStatus`. It is `ready` while it waits for a run.
+        attempts: The attempts that have begun.
+        outcome: None until the item has finished.
+    """
+
+    ticket: str
+    request: Any
+    options: AddOptions
+    _demand: _Demand[Any, Any] = field(repr=False)
+    _entry: Entry = field(repr=False)
+    _add: pb.Add = field(repr=False)
+    state: str = "ready"
+    attempts: int = 0
+    outcome: Outcome[Any] | None = None
+
+    def _end(self, state: str, **kind: Any) -> object:
+        """Returns what `on_outcome` returns."""
+        self._entry.end = sent = pb.Outcome(ticket=self.ticket, run=1, **kind)
+        self.state, self.outcome = state, _read_outcome(sent, self._demand._contract.decode_result)
+        return self._demand._on_outcome and self._demand._on_outcome(self.outcome)
+
+
+class Environment:
+    """Inside its `with` block, every Demand of this process adds to it, also in other threads.
+
+    Args:
+        workers: Their functions do the items of Demands with the same contract. `Worker.run` and
+            `Worker.serve` only append their worker to this list, and `run` returns at once.
+    """
+
+    def __init__(self, *workers: Worker) -> None:
+        self.workers = list(workers)
+        self._items: list[AddedItem] = []
+
+    def __enter__(self) -> Self:
+        self._outer = _Demand._stand_in, Worker._stand_in
+        _Demand._stand_in = lambda demand: cast(Producer, _Recorder(self, demand))
+        Worker._stand_in = lambda worker: self.workers.append(worker)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        _Demand._stand_in, Worker._stand_in = self._outer
+
+    def added(self, demand: _Demand[Any, Any] | str) -> list[AddedItem]:
+        """Lists the items of a Demand, or of its name, in the order of their adds."""
+        name = demand if isinstance(demand, str) else demand.name
+        return [item for item in self._items if item._demand.name == name]
+
+    def run(self) -> None:
+        """Makes one attempt at each waiting item that has a worker, in this thread.
+
+        It also runs the items that those add, unless they have a delay or `run_at`.
+
+        Raises:
+            Exception: The first that a function has raised, other than `RejectError`. The other
+                items have run, and the failed one waits for the next run.
+        """
+        errors = [self._attempt(item) for item in self._due()]
+        _raise_first(errors)
+
+    async def run_async(self) -> None:
+        """Is like `run`, but `async` functions run in this event loop, and others in a thread."""
+        errors = [await self._attempt_async(item) for item in self._due()]
+        _raise_first(errors)
+
+    def _due(self) -> Iterator[AddedItem]:
+        old_count = len(self._items)
+        # The list grows during the loop.
+        for index, item in enumerate(self._items):
+            if index >= old_count + _MAX_ADDED_IN_RUN:
+                raise RuntimeError(f"One run has added {_MAX_ADDED_IN_RUN} items. Is it endless?")
+            is_later = index >= old_count and (item._add.delay_ms or item._add.run_at_epoch_ms)
+            is_new = index < old_count or item.attempts == 0
+            if item.state == "ready" and is_new and not is_later and self._runner(item):
+                yield item
+
+    def _runner(self, item: AddedItem) -> "_Runner | None":
+        wanted = _route_of(item._demand._contract)
+        for worker in self.workers:
+            for name, (contract, function, _) in worker._capabilities.items():
+                if _route_of(contract) == wanted:
+                    return _Runner("", name, contract, function, 1, worker._middleware)
+        return None
+
+    def _attempt(self, item: AddedItem) -> BaseException | None:
+        runner = cast(_Runner, self._runner(item))
+        if runner._is_async:
+            _block_on(runner._work_async(runner.begin(item)))
+        else:
+            copy_context().run(runner._work_plain, runner.begin(item))
+        _block_on(runner.end(item))
+        return runner.error
+
+    async def _attempt_async(self, item: AddedItem) -> BaseException | None:
+        runner = cast(_Runner, self._runner(item))
+        runner._loop = asyncio.get_running_loop()
+        if runner._is_async:
+            await asyncio.create_task(runner._work_async(runner.begin(item)))
+        else:
+            await asyncio.to_thread(runner._work_plain, runner.begin(item))
+        if inspect.isawaitable(returned := runner.end(item)):
+            await returned
+        return runner.error
+
+
+class _Runner(_WorkStream):
+    """Makes one attempt with a worker's own code. Its stream is never started."""
+
+    error: BaseException | None = None
+
+    def begin(self, item: AddedItem) -> Attempt:
+        item.state, item.attempts = "leased", item.attempts + 1
+        add = item._add
+        sent = pb.Item(
+            ticket=item.ticket,
+            attempt=item.attempts,
+            request=add.request,
+            traceparent=add.traceparent,
+            deadline_ms=add.deadline_ms or None,
+            scheduled_epoch_ms=add.run_at_epoch_ms or None,
+        )
+        self._running.add(attempt := Attempt(self, sent))
+        return attempt
+
+    def end(self, item: AddedItem) -> object:
+        """Returns what `on_outcome` returns."""
+        if item.outcome is not None:
+            return None  # It was cancelled meanwhile.
+        if self._settled.HasField("complete"):
+            return item._end("done", result=self._settled.complete)
+        if self._settled.HasField("reject"):
+            return item._end("dead", error=self._settled.reject)
+        item.state = "ready"
+        return None
+
+    @contextmanager
+    def _attempting(self, attempt: Attempt) -> Iterator[pb.Settle]:
+        with super()._attempting(attempt) as settle:
+            try:
+                yield settle
+            except BaseException as error:
+                self.error = None if isinstance(error, RejectError) else error
+                raise
+
+    @contextmanager
+    def _interruptible(self, attempt: Attempt) -> Iterator[None]:
+        yield
+
+    def _settle(self, attempt: Attempt, settle: pb.Settle) -> None:
+        self._settled = settle
+
+
+class _Recorder:
+    """Stands in for the `Producer` of a Demand."""
+
+    def __init__(self, environment: Environment, demand: _Demand[Any, Any]) -> None:
+        self._environment, self._demand, self._items = environment, demand, environment._items
+
+    def is_inherited(self) -> bool:
+        return False
+
+    def add(self, entries: list[Entry]) -> None:
+        for entry in entries:
+            add, entry.add, entry.ticket = cast(pb.Add, entry.add), None, secrets.token_urlsafe(16)
+            request = self._demand._contract.decode_request(add.request)
+            options = cast(AddOptions, {k: v for k, v in entry.options.items() if v is not None})
+            self._items.append(AddedItem(entry.ticket, request, options, self._demand, entry, add))
+
+    def cancel(self, entry: Entry) -> None:
+        system = {"code": "CANCELLED", "message": "The producer cancelled the item."}
+        _block_on(self._item_of(entry)._end("cancelled", system=system))
+
+    def abandon(self, entries: list[Entry]) -> None:
+        """Has nothing to do, because no add waits."""
+
+    def look_up(self, lookup: Lookup) -> None:
+        items = self._environment.added(self._demand)
+        if (item := next((it for it in items if it.ticket == lookup.ticket), None)) is None:
+            lookup.response = SpillwayError("UNKNOWN_TICKET", "The ticket is unknown.")
+            return
+        lookup.response = pb.ItemStatus(
+            state=item.state,
+            attempts=item.attempts,
+            failed_attempts=max(0, item.attempts - (item.state in ("leased", "done"))),
+            outcome=cast(pb.Outcome | None, item._entry.end),
+        )
+
+    def wait(self, entry: Entry, is_done: Callable[[], bool], timeout: float | None) -> bool:
+        if not is_done():
+            _raise_first([self._environment._attempt(self._awaited(entry))])
+        return True
+
+    async def wait_async(self, entry: Entry, is_done: Callable[[], bool]) -> None:
+        if not is_done():
+            _raise_first([await self._environment._attempt_async(self._awaited(entry))])
+
+    def _item_of(self, entry: Entry) -> AddedItem:
+        return next(it for it in reversed(self._items) if it._entry is entry)
+
+    def _awaited(self, entry: Entry) -> AddedItem:
+        item = self._item_of(entry)
+        if item.state == "leased":
+            raise TimeoutError(f"The item of the Demand {self._demand.name} is already running.")
+        if self._environment._runner(item) is None:
+            raise TimeoutError(
+                f"No worker has the contract of the Demand {self._demand.name}, so the outcome "
+                "would never come. Append one to `workers` of the test environment."
+            )
+        return item
+
+
+def _route_of(contract: Contract[Any, Any]) -> tuple[str, str, str]:
+    return contract.description.json, contract.description.request, contract.description.response
+
+
+def _raise_first(errors: list[BaseException | None]) -> None:
+    if error := next((it for it in errors if it is not None), None):
+        raise error
+
+
+def _block_on(value: object) -> None:
+    """Awaits an awaitable in a new event loop. This thread may have one that cannot run now."""
+    if inspect.isawaitable(value):
+        with ThreadPoolExecutor(1) as executor:
+            executor.submit(copy_context().run, await_in_thread, value, None).result()

@@ -1,0 +1,165 @@
+"""`spillway.testing`. test/integration/sdk/testing-page.test.ts uses the installed fixture."""
+
+import asyncio
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import pytest
+from google.protobuf.wrappers_pb2 import StringValue
+
+import spillway
+from spillway.testing import Environment
+
+MAIL, ORDER = spillway.JsonContract("mail"), spillway.JsonContract("order")
+mails, orders = spillway.Demand("mails", MAIL), spillway.Demand("orders", ORDER)
+async_mails = spillway.AsyncDemand("mails", MAIL)
+
+
+@pytest.fixture
+def environment(monkeypatch: pytest.MonkeyPatch) -> Iterator[Environment]:
+    monkeypatch.setenv("SPILLWAY_SOCKET", "/nowhere")
+    threads = set(threading.enumerate())
+    with Environment() as environment:
+        yield environment
+    assert set(threading.enumerate()) <= threads
+
+
+def worker_of(contract: spillway.Contract, function: Any, **options: Any) -> spillway.Worker:
+    worker = spillway.Worker(**options)
+    worker.capability("work", contract)(function)
+    return worker
+
+
+def test_adds_are_recorded_and_wait_for_a_run(environment: Environment) -> None:
+    environment.workers.append(worker_of(MAIL, lambda _: threading.get_ident()))
+    ticket = mails.add(("a",), delay_seconds=60, priority=None)
+    mails.add_many(["b"], each=lambda it: {"ordering_key": it})
+    orders.add("no worker")
+    assert [(it.request, it.options) for it in environment.added(mails)] == [
+        (["a"], {"delay_seconds": 60}),
+        ("b", {"ordering_key": "b"}),
+    ]
+    assert not ticket.done()
+    environment.run()
+    assert ticket.done() and ticket.result() == threading.get_ident()
+    assert [it.state for it in environment.added("orders")] == ["ready"]
+
+
+def test_an_environment_sees_only_its_own_items(environment: Environment) -> None:
+    with Environment() as inner:
+        mails.add("inner")
+    mails.add("outer")
+    assert [it.request for it in inner.added(mails)] == ["inner"]
+    assert [it.request for it in environment.added(mails)] == ["outer"]
+
+
+def test_a_failure_is_raised_after_the_other_items_and_tried_again(
+    environment: Environment,
+) -> None:
+    def send(request: str) -> str:
+        if request == "bad":
+            raise spillway.RejectError("BAD", "It is bad.")
+        if request == "flaky" and spillway.current_attempt().number == 1:
+            raise ConnectionError
+        return request
+
+    environment.workers.append(worker_of(MAIL, send))
+    flaky, bad, _ = mails.add_many(["flaky", "bad", "good"])
+    with pytest.raises(ConnectionError):
+        environment.run()
+    assert [it.state for it in environment.added(mails)] == ["ready", "dead", "done"]
+    environment.run()
+    status = mails.lookup(flaky.id)
+    assert status and (status.state, status.attempts, status.failed_attempts) == ("done", 2, 1)
+    assert orders.lookup(flaky.id) is None
+    with pytest.raises(spillway.WorkerError, match="BAD"):
+        bad.result()
+
+
+def test_a_function_can_wait_for_another_item(environment: Environment) -> None:
+    async def send(request: str) -> str:
+        await asyncio.sleep(0)
+        return request.upper()
+
+    def order(request: str) -> Any:
+        return [mails.add(request).result(), spillway.current_attempt().ticket]
+
+    async def async_order(request: str) -> Any:
+        return [mails.add(request).result(), await (await async_mails.add(request)).result()]
+
+    environment.workers += [worker_of(MAIL, send), worker_of(ORDER, order)]
+    ticket = orders.add("a")
+    assert ticket.result() == ["A", ticket.id]
+    environment.workers[1] = worker_of(ORDER, async_order)
+    assert orders.add("b").result() == ["B", "B"]
+    with pytest.raises(LookupError):
+        spillway.current_attempt()
+
+
+def test_a_wait_that_could_never_end_raises(environment: Environment) -> None:
+    ticket = mails.add(1)
+    with pytest.raises(TimeoutError):
+        ticket.result()
+    environment.workers.append(worker_of(MAIL, lambda _: ticket.result()))
+    with pytest.raises(TimeoutError):
+        environment.run()
+
+
+def test_a_chain_of_items_ends_at_a_delay_or_raises(
+    environment: Environment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("spillway.testing._MAX_ADDED_IN_RUN", 20)
+    environment.workers.append(worker_of(MAIL, lambda it: mails.add(it, delay_seconds=it).id))
+    mails.add(1)
+    environment.run()
+    assert [it.state for it in environment.added(mails)] == ["done", "ready"]
+    mails.add(0)
+    with pytest.raises(RuntimeError):
+        environment.run()
+
+
+def test_middleware_on_outcome_and_cancel_work(environment: Environment) -> None:
+    seen: list[object] = []
+
+    @contextmanager
+    def around(request: StringValue, attempt: spillway.Attempt) -> Iterator[None]:
+        attempt.progress("begun")
+        seen.append(request.value)
+        yield
+
+    async def on_outcome(outcome: spillway.Outcome[StringValue]) -> None:
+        seen.append(outcome.error.code if outcome.error else outcome.result().value)
+
+    contract = spillway.ProtobufContract(StringValue, StringValue)
+    worker_of(contract, lambda _: StringValue(value="sent"), middleware=around).run()
+    with spillway.Demand("texts", contract, on_outcome=on_outcome, producer_name="a") as texts:
+        texts.add(StringValue(value="first")).cancel()
+        texts.add(StringValue(value="second"))
+        environment.run()
+    assert seen == ["CANCELLED", "second", "sent"]
+
+
+def test_async_functions_run_in_the_loop_of_the_test(environment: Environment) -> None:
+    async def main() -> None:
+        async def send(_: object) -> bool:
+            return asyncio.get_running_loop() is loop
+
+        loop = asyncio.get_running_loop()
+        serving = asyncio.create_task(worker_of(MAIL, send).serve())
+        environment.workers.append(worker_of(ORDER, lambda it: send(it)))
+        await asyncio.sleep(0)
+        mail, order = await async_mails.add(1), orders.add(1)
+        await environment.run_async()
+        assert mail.done() and await mail.result() and order.result()
+        assert not serving.done()
+
+    asyncio.run(main())
+
+
+def test_the_module_does_not_import_pytest() -> None:
+    program = "import sys, spillway.testing; assert 'pytest' not in sys.modules"
+    subprocess.run([sys.executable, "-c", program], check=True)
