@@ -37,7 +37,7 @@ export type NamedPeer = Omit<Sighting, "ttlMs" | "fingerprint"> & {
 
 export interface NeighbourhoodComponents {
   readonly self: { readonly nodeId: NodeId; readonly incarnation: number };
-  readonly transport: PeerTransport;
+  readonly transport: Pick<PeerTransport, "dial" | "onConnection">;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;

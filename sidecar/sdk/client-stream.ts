@@ -18,10 +18,13 @@ export interface ClientStream<Command> {
   cancel(): void;
 }
 
-/** How a stream has ended. `failed`: there will never be another one. */
+/**
+ * How a stream has ended. `failed`: there will never be another one. `moved`: a test has replaced
+ * the node, and the next stream opens at once.
+ */
 export type ClientStreamEnd =
   | StreamEnd
-  | { readonly kind: "failed"; readonly code: string; readonly message: string };
+  | { readonly kind: "failed" | "moved"; readonly code: string; readonly message: string };
 
 /** Receives the events of one stream. Nothing is called before `open` returns, or after `onEnd`. */
 export interface StreamListener<Event> {
@@ -94,7 +97,7 @@ export class Reconnector<Command, Event> {
     while (!signal.aborted) {
       const end = await this.#connect();
       if (end.kind === "failed") return;
-      await this.#retry.wait(end.kind === "refused" ? 250 : 0);
+      if (end.kind !== "moved") await this.#retry.wait(end.kind === "refused" ? 250 : 0);
     }
   }
 
@@ -109,7 +112,7 @@ export class Reconnector<Command, Event> {
         onEnd: (end) => {
           this.#isOpen = false;
           this.#stream = undefined;
-          if (!this.#stopping.signal.aborted) this.#warnOf(end);
+          if (!this.#stopping.signal.aborted && end.kind !== "moved") this.#warnOf(end);
           options.onEnd(end);
           resolve(end);
         },

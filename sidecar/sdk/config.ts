@@ -99,6 +99,7 @@ export class Config {
   #node: NodeSettings = {};
   #warn: WarningListener | undefined;
   #inUse = false;
+  #isIgnored = false;
 
   /**
    * Sets the certificate of this program. Use it to work without a sidecar in production.
@@ -210,6 +211,7 @@ export class Config {
    */
   useSidecar(socketPath: string): void {
     this.#checkUnused("useSidecar");
+    if (this.#isIgnored) return;
     const sizeBytes = Buffer.byteLength(socketPath);
     if (sizeBytes === 0 || sizeBytes > socketPathLimitBytes) {
       throw new SdkError(
@@ -248,6 +250,11 @@ export class Config {
     const resolved = this.#resolve();
     this.#inUse = true;
     return resolved;
+  }
+
+  /** Accepts a missing socket path, because the test mode needs none. @internal */
+  ignore(): void {
+    this.#isIgnored = true;
   }
 
   /** Allows changes again. @internal */

@@ -45,7 +45,9 @@ export type SdkErrorCode =
   /** The members of a ring were not changed as requested. The message says why. */
   | "CHANGE_REFUSED"
   /** The table has no space for another revocation. */
-  | "TABLE_FULL";
+  | "TABLE_FULL"
+  /** In `spillway/testing`, the work of one moment of the clock has not ended in time. */
+  | "TEST_TIMEOUT";
 
 /** A refusal of an item, as the handler sees it in its system outcome. */
 export interface ItemRefusal {

@@ -106,7 +106,8 @@ export class EmbeddedBackend implements WorkBackend {
   }
 }
 
-function register<S extends { readonly name: string }>(
+/** @throws {SdkError} `INVALID_OPTION` if the name is taken. */
+export function register<S extends { readonly name: string }>(
   specs: Map<string, S>,
   spec: S,
   kind: string,

@@ -75,7 +75,8 @@ function ownCredentials(
   };
 }
 
-function incompatibleWarning(it: Incompatible): SdkWarning {
+/** The warning that a Demand and a Capability exchange no items. */
+export function incompatibleWarning(it: Incompatible): SdkWarning {
   const both = [`Demand ${it.demand}`, `Capability ${it.capability}`];
   const [own, other] = it.own === "demand" ? both : both.toReversed();
   const message =

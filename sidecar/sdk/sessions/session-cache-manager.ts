@@ -14,6 +14,7 @@ import type {
   RevokedSessions,
   SessionsToRevoke,
 } from "../../sessions/session-values.ts";
+import { type TestMode, thisProgram } from "../program.ts";
 import { SdkError } from "../sdk-error.ts";
 import { emitNodeWarning } from "../warning.ts";
 import type {
@@ -98,8 +99,10 @@ export class SessionCacheManager {
     relay?: RelayOptions | readonly RelayOptions[],
   ) {
     const named = isLruOptions(options) ? fromLruOptions(options) : options;
-    const resolved = resolveSessionOptions(named);
-    this.#node = relay === undefined ? undefined : new RelayNode(resolved, relay);
+    const isTest = thisProgram.testMode !== undefined;
+    const resolved = resolveSessionOptions(named, isTest);
+    thisProgram.addSessions();
+    this.#node = relay === undefined || isTest ? undefined : new RelayNode(resolved, relay);
     const { readOnly, waitMs, ttlMs, maxAgeMs } = named;
     const sidecar = this.#node?.location;
     this.#options = sidecar
@@ -342,10 +345,9 @@ export class SessionCacheManager {
 
   async #open(): Promise<ManagedSessions> {
     try {
-      if (this.#node !== undefined) await this.#node.open();
-      const sessions = await openSessions(this.#options, this.#closing.signal, () =>
-        this.#reopen(),
-      );
+      const sessions = await (thisProgram.testMode === undefined
+        ? this.#openShared()
+        : this.#openInMemory(thisProgram.testMode));
       this.#sessions = sessions;
       this.#updateRemovalListener();
       this.#tierEvents.attach(sessions);
@@ -356,6 +358,18 @@ export class SessionCacheManager {
       setTimeout(() => this.#openForListeners(), reopenMs).unref();
       throw this.#failure;
     }
+  }
+
+  async #openShared(): Promise<ManagedSessions> {
+    if (this.#node !== undefined) await this.#node.open();
+    return openSessions(this.#options, this.#closing.signal, () => this.#reopen());
+  }
+
+  #openInMemory(testMode: TestMode): Promise<ManagedSessions> {
+    return testMode.openSessions(this.#options, () => {
+      this.#reopen();
+      return this.#opened().catch(() => undefined);
+    });
   }
 
   /** The next call opens the tier that now has this name. */

@@ -135,8 +135,11 @@ export function fromLruOptions(options: LruOptions): SessionCacheOptions {
   };
 }
 
-/** @throws {SdkError} `INVALID_OPTION`. */
-export function resolveSessionOptions(options: SessionCacheOptions): ResolvedSessionOptions {
+/** @param isTest A test needs no socket. @throws {SdkError} `INVALID_OPTION`. */
+export function resolveSessionOptions(
+  options: SessionCacheOptions,
+  isTest = false,
+): ResolvedSessionOptions {
   checkNames(options, optionNames);
   const { table, sidecar, create = false, readOnly = false, waitMs = 10_000 } = options;
   const { ttlMs = defaultLifetime.ttlMs, maxAgeMs = defaultLifetime.maxAgeMs } = options;
@@ -161,7 +164,7 @@ export function resolveSessionOptions(options: SessionCacheOptions): ResolvedSes
       );
     }
     // Programs pass an environment variable here, which may be unset.
-    if (!sidecar.socketPath) {
+    if (!sidecar.socketPath && !isTest) {
       throw invalid(
         "`sidecar.socketPath` is missing. In pods with a sidecar and under `spillway up`, it is " +
           "in the variable SPILLWAY_SOCKET",

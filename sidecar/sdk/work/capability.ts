@@ -83,7 +83,9 @@ export class Capability<Req = unknown, Res = unknown> {
     this.#hold = host.acquire();
     this.#worker = new Worker(spec, {
       endpoint: this.#hold.backend.openCapability(spec),
-      run: (attempt) => this.#tracedAttempt(attempt),
+      run: (attempt) =>
+        host.testMode?.run(`the Capability ${this.name}`, () => this.#tracedAttempt(attempt)) ??
+        this.#tracedAttempt(attempt),
       warn: host.warn,
       stuck: new StuckAttempts(spec, host.warn, exitWhenStuckMs),
     });

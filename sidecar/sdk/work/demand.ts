@@ -160,12 +160,16 @@ export class Demand<Req = unknown, Res = unknown> {
     }
     const traced = span === undefined ? options : { ...options, traceparent: span.traceparent };
     const added: number | SystemError = this.#add(entry, message, traced);
-    if (typeof added === "number") entry.number = added;
-    else {
+    if (typeof added !== "number") {
       // Deferred, or the handler would run before the caller has the ticket.
       queueMicrotask(() => this.#settle(entry, refusedOutcome(added), undefined));
+      return issued;
     }
-    return issued;
+    entry.number = added;
+    const { testMode } = this.#host;
+    if (testMode === undefined) return issued;
+    const sent = this.#request.fromBinary(this.#request.toBinary(message));
+    return testMode.observe(issued, { demand: this.name, request: sent, options: { ...options } });
   }
 
   /**
@@ -207,7 +211,7 @@ export class Demand<Req = unknown, Res = unknown> {
 
   async #close(graceMs: number): Promise<void> {
     clearTimeout(this.#reminder);
-    if (this.#hold !== undefined) await this.#inFlight.wait(graceMs);
+    if (this.#hold !== undefined) await this.#inFlight.wait(graceMs, this.#host.testMode);
     this.#announced.reject(new SdkError("CLOSED", closedError.message));
     await this.#producer.close(closedError);
     // Wait for the handlers of the items that were just settled.
@@ -259,7 +263,8 @@ export class Demand<Req = unknown, Res = unknown> {
 
   async #callHandler(item: Req, outcome: Outcome<Res>, ticket: string | undefined): Promise<void> {
     try {
-      await this.#handler?.(item, outcome, { ticket });
+      const call = async () => this.#handler?.(item, outcome, { ticket });
+      await (this.#host.testMode?.run(`the handler of the Demand ${this.name}`, call) ?? call());
     } catch (error) {
       const message = `The handler of the Demand ${this.name} threw an error for item ${ticket ?? "(refused)"}.`;
       this.#host.warn({ code: "HANDLER_FAILED", message, cause: error });

@@ -17,14 +17,19 @@ export class WaitGroup {
     }
   }
 
-  /** Resolves with true when nothing is in flight, or with false after `graceMs`. */
-  async wait(graceMs: number): Promise<boolean> {
+  /**
+   * Resolves with true when nothing is in flight, or with false after `graceMs`.
+   * @param testMode ends the wait when all that is due has run, because its clock stands still.
+   */
+  async wait(graceMs: number, testMode?: { advance(ms: number): Promise<void> }): Promise<boolean> {
     if (this.#count === 0) {
       return true;
     }
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    const timer = setTimeout(() => resolve(false), graceMs);
+    const giveUp = () => resolve(false);
+    const timer = setTimeout(giveUp, graceMs);
     this.#waiters.push(() => resolve(true));
+    if (graceMs > 0) testMode?.advance(0).then(giveUp, giveUp);
     try {
       return await promise;
     } finally {

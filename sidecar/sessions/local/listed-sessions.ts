@@ -45,7 +45,7 @@ export function listTable(
   const page = table.tagged(tag, { from: Number(cursor), count: limit, valueBytes });
   if (page === busy) return busy;
   const keys = new SessionKeys(table.hashSeed);
-  const nowMs = Date.now();
+  const nowMs = table.nowEpochMs();
   const sessions = page.entries.map((entry): ListedSession => {
     const { createdAtMs, expiresAtMs, ownTtlMs: ttlMs = lifetime.ttlMs, value } = entry;
     const times = { createdAtMs, expiresAtMs, ttlMs };
@@ -73,7 +73,7 @@ export function revokeInTable(
   if ("tag" in which) return table.revokeTag(which.tag);
   const id = "id" in which ? which.id : idOfHandle(table, which.handle);
   if (id === busy) return busy;
-  return id === undefined ? Date.now() : table.revoke(id, maxAgeMs);
+  return id === undefined ? table.nowEpochMs() : table.revoke(id, maxAgeMs);
 }
 
 function idOfHandle(table: SharedTable, handle: string): string | undefined | typeof busy {

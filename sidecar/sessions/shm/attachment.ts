@@ -22,6 +22,12 @@ import type { OpenGeneration } from "./table-files.ts";
 /** The locks that one `check` scans for stale owners. */
 const locksPerCheck = 16_384;
 
+/** A table in this process's own memory, for tests. */
+export interface MemoryGeneration {
+  readonly header: TableHeader;
+  readonly buffer: ArrayBuffer;
+}
+
 /** One generation of a table, mapped into this process. */
 export class Attachment {
   readonly table: SessionTable<Buffer>;
@@ -32,7 +38,7 @@ export class Attachment {
   /** The same for tags, of which only the hash is used. */
   readonly tag: TableKey;
   readonly #memory: TableMemory;
-  readonly #mapping: Mapping;
+  readonly #mapping: Pick<Mapping, "buffer" | "close">;
   readonly #isReadOnly: boolean;
   #nextLock = 0;
 
@@ -41,19 +47,22 @@ export class Attachment {
    * @throws {ShmError} `FILE_REFUSED`.
    */
   constructor(
-    generation: OpenGeneration,
-    slot: ProcessSlot | undefined,
+    generation: OpenGeneration | MemoryGeneration,
+    slot: Pick<ProcessSlot, "number" | "isAlive"> | undefined,
     machineClock = realHostClock,
   ) {
-    const { header, descriptor } = generation;
+    const { header } = generation;
     this.header = header;
     this.layout = layoutOf(header.geometry);
     this.#isReadOnly = slot === undefined;
-    try {
-      this.#mapping = mapFile(descriptor, this.layout.fileBytes, !this.#isReadOnly);
-    } finally {
-      // The mapping outlives the descriptor.
-      closeSync(descriptor);
+    if ("buffer" in generation) this.#mapping = { buffer: generation.buffer, close() {} };
+    else {
+      try {
+        this.#mapping = mapFile(generation.descriptor, this.layout.fileBytes, !this.#isReadOnly);
+      } finally {
+        // The mapping outlives the descriptor.
+        closeSync(generation.descriptor);
+      }
     }
     const keepsOrder = process.arch === "x64" || process.arch === "ia32";
     this.#memory = new TableMemory(this.#mapping.buffer, { keepsOrder });

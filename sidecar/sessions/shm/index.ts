@@ -19,5 +19,5 @@ export {
   reportTable,
   type TableReport,
 } from "./table-report.ts";
-export type { SharedTableOptions } from "./table-opener.ts";
+export { memoryGeneration, type SharedTableOptions } from "./table-opener.ts";
 export { retryWhileBusy } from "./retry-while-busy.ts";

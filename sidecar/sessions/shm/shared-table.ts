@@ -18,9 +18,10 @@ import {
   type WriteResult,
   type WriteLifetime,
 } from "../table/index.ts";
+import { realWallClock, type WallClock } from "../../../runtime/clock.ts";
 import { maxDurationMs } from "../../../runtime/duration.ts";
 import { driftFactor } from "../protocol/timing.ts";
-import type { Attachment } from "./attachment.ts";
+import { Attachment, type MemoryGeneration } from "./attachment.ts";
 import { ShmError } from "./shm-error.ts";
 import { type OutdatedTable, type SharedTableOptions, TableOpener } from "./table-opener.ts";
 
@@ -63,8 +64,11 @@ export interface CachedTouch {
  * lock, or while the table is being replaced. `retryWhileBusy` retries it.
  */
 export class SharedTable {
-  readonly #opener: TableOpener;
-  readonly #tick: NodeJS.Timeout;
+  /** Undefined for a table in this process's own memory, which has no tick either. */
+  readonly #opener: TableOpener | undefined;
+  readonly #isReadOnly: boolean;
+  readonly #clock: WallClock;
+  #tick: NodeJS.Timeout | undefined;
   #attachment: Attachment;
   #reopening: Promise<void> | undefined;
   #nowMs = Date.now();
@@ -72,11 +76,21 @@ export class SharedTable {
   #pausedTicks = 0;
   #isClosed = false;
 
-  private constructor(options: SharedTableOptions, opener: TableOpener, attachment: Attachment) {
-    this.#opener = opener;
+  private constructor(
+    attachment: Attachment,
+    isReadOnly: boolean,
+    clock: WallClock,
+    opener?: TableOpener,
+  ) {
     this.#attachment = attachment;
+    this.#isReadOnly = isReadOnly;
+    this.#clock = clock;
+    this.#opener = opener;
+  }
+
+  #startTicks(options: SharedTableOptions, opener: TableOpener): void {
     this.#tick = setInterval(() => {
-      this.#nowMs = Date.now();
+      this.#readClock();
       this.#attachment.check();
       if (this.isMigrating && !opener.isReadOnly) void opener.thawIfAbandoned(this.#attachment);
       if (options.isCreator === true) this.#sweep();
@@ -91,7 +105,20 @@ export class SharedTable {
    */
   static async open(options: SharedTableOptions): Promise<SharedTable> {
     const opener = new TableOpener(options);
-    return new SharedTable(options, opener, await opener.open());
+    const table = new SharedTable(await opener.open(), opener.isReadOnly, realWallClock, opener);
+    table.#startTicks(options, opener);
+    return table;
+  }
+
+  /** Opens a table that no other process shares, on the clock of a test. */
+  static inMemory(memory: MemoryGeneration, isReadOnly: boolean, clock: WallClock): SharedTable {
+    const slot = isReadOnly ? undefined : { number: 0, isAlive: () => true };
+    return new SharedTable(new Attachment(memory, slot), isReadOnly, clock);
+  }
+
+  /** Frees all expired entries now, if a listener is to learn of them. */
+  sweepAll(): void {
+    if (this.#listener !== undefined && !this.#isClosed) this.#sweep(Infinity);
   }
 
   /** The guaranteed capacity, in entries. */
@@ -106,17 +133,17 @@ export class SharedTable {
 
   /** Why the table in use is not the requested one. Undefined if it is. */
   get outdated(): OutdatedTable | undefined {
-    return this.#opener.outdated;
+    return this.#opener?.outdated;
   }
 
   /** Replaces an outdated table with the requested one, if there is enough memory now. */
   async createRequested(): Promise<void> {
-    if (this.outdated !== undefined && !this.#isClosed) await this.#opener.createRequested();
+    if (this.outdated !== undefined && !this.#isClosed) await this.#opener?.createRequested();
   }
 
   /** Why the table is gone and could not be reopened. Calls return `busy` meanwhile. */
   get refusal(): Error | undefined {
-    return this.#opener.refusal;
+    return this.#opener?.refusal;
   }
 
   /** Whether its sessions are moving to a table with other sizes. Writes are `busy` meanwhile. */
@@ -144,7 +171,7 @@ export class SharedTable {
     if (!attachment.isReady) return this.#reopenAndReportBusy();
     const { table, key } = attachment;
     key.load(id);
-    const cachedNowMs = this.#nowMs;
+    const cachedNowMs = this.#tick === undefined ? this.#readClock() : this.#nowMs;
     const value = table.get(key, cachedNowMs, isView);
     // If the clock was set back, the cached time makes new sessions look expired.
     const isSetBack = value === undefined && this.#readClock() < cachedNowMs;
@@ -375,7 +402,7 @@ export class SharedTable {
     clearInterval(this.#tick);
     await this.#reopening;
     this.#attachment.close();
-    this.#opener.close();
+    this.#opener?.close();
   }
 
   /**
@@ -385,17 +412,17 @@ export class SharedTable {
    */
   async remove(): Promise<void> {
     await this.close();
-    await this.#opener.remove();
+    await this.#opener?.remove();
   }
 
   /** The creator frees expired entries, and counts the live ones. */
-  #sweep(): void {
+  #sweep(maxSets = setsPerTick): void {
     this.#pausedTicks -= 1;
     // A listener is to learn of expiries on time.
     if (this.#pausedTicks >= 0 && this.#listener === undefined) return;
     // The removal log only holds two sets' entries, so a listener is notified every two sets.
     const step = this.#listener === undefined ? setsPerTick : 2;
-    const sets = Math.min(setsPerTick, this.#attachment.layout.sets);
+    const sets = Math.min(maxSets, this.#attachment.layout.sets);
     for (let swept = 0; swept < sets; swept += step) {
       this.#write(({ table }, nowMs) => {
         if (table.sweep.advance(step, nowMs)) this.#pausedTicks = pauseTicks;
@@ -405,7 +432,7 @@ export class SharedTable {
 
   #write<T>(action: (attachment: Attachment, nowMs: number) => T): T | typeof busy {
     const attachment = this.#attachment;
-    if (this.#opener.isReadOnly) {
+    if (this.#isReadOnly) {
       throw new ShmError(
         "READ_ONLY",
         "the table was opened with `readOnly`. Leave it out to write",
@@ -423,8 +450,13 @@ export class SharedTable {
     }
   }
 
+  /** The time of the table's clock, in ms since 1970. */
+  nowEpochMs(): number {
+    return this.#clock.nowEpochMs();
+  }
+
   #readClock(): number {
-    this.#nowMs = Date.now();
+    this.#nowMs = this.nowEpochMs();
     return this.#nowMs;
   }
 
@@ -448,7 +480,7 @@ export class SharedTable {
   }
 
   async #reopen(): Promise<void> {
-    const next = await this.#opener.reopen();
+    const next = await this.#opener?.reopen();
     const before = this.#attachment;
     if (next === undefined) {
       // The memory is only freed when all processes have unmapped it, and it is never read again.

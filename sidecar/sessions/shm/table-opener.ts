@@ -43,9 +43,11 @@ import {
   describeMismatch,
   requestOf,
   type TableHeader,
+  TableMemory,
   type TableRequest,
+  writeHeader,
 } from "../table/index.ts";
-import { Attachment } from "./attachment.ts";
+import { Attachment, type MemoryGeneration } from "./attachment.ts";
 import { ProcessSlot } from "./process-slots.ts";
 import { wrapFileError } from "./open-shared.ts";
 import { NoSpaceError, ShmError } from "./shm-error.ts";
@@ -370,6 +372,18 @@ function missingTableError(file: string, when: string): ShmError {
     `there is no table ${file} ${when}. Start the program that creates it, for example a ` +
       "sidecar with this SessionTier, or set `create` in this program",
   );
+}
+
+/** Creates a table without a file. @throws {TableError} `OUT_OF_BOUNDS`. */
+export function memoryGeneration(request: SharedTableOptions["request"]): MemoryGeneration {
+  const geometry = geometryOf({
+    entryCount: request?.entryCount ?? defaultRequest.entryCount,
+    entrySizeBytes: request?.entrySizeBytes ?? defaultRequest.entrySizeBytes,
+  });
+  const header = { geometry, seed: randomWords(), id: randomWords() };
+  const buffer = new ArrayBuffer(layoutOf(geometry).fileBytes);
+  writeHeader(new TableMemory(buffer), header);
+  return { header, buffer };
 }
 
 function randomWords(): HashSeed {

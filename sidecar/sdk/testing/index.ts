@@ -1,0 +1,86 @@
+/** `spillway/testing`: the real engine in a test's own process, on a clock that the test moves. */
+import { thisProgram, Program, type Host } from "../program.ts";
+import { checkOptions } from "../option-types.ts";
+import { SdkError } from "../sdk-error.ts";
+import type { Demand } from "../work/demand.ts";
+import { TestRuntime } from "./test-runtime.ts";
+import type { AddedItem, TestOptions } from "./test-values.ts";
+
+export type { AddedItem, TestOptions };
+
+const maxAdvanceMs = 366 * 86_400_000;
+
+let ofThisProcess: TestEnvironment | undefined;
+
+/**
+ * Makes every Demand, Capability and SessionCacheManager of this process use one test environment,
+ * whatever `CML.Config` says. Each call returns the same environment.
+ * @throws {SdkError} `CONFIG_IN_USE` if the application has already started without it.
+ */
+export function useTestEnvironment(): TestEnvironment {
+  return (ofThisProcess ??= new TestEnvironment(thisProgram));
+}
+
+/**
+ * Queues, sessions and a clock that no other environment shares. Workers take items only during
+ * `runDue` and `advance`, and while somebody waits for an outcome. It needs no closing.
+ */
+export class TestEnvironment {
+  /** Pass it as the last argument of `new Demand` or `new Capability` to use this environment. */
+  readonly host: Host;
+  readonly #runtime: TestRuntime;
+
+  /** @param program is for `useTestEnvironment`. Leave it out. */
+  constructor(program = new Program()) {
+    this.#runtime = new TestRuntime(program.warn);
+    program.useTestMode(this.#runtime);
+    this.host = program;
+  }
+
+  /** The time of the environment's clock. `Date` is not changed. */
+  get now(): Date {
+    return new Date(this.#runtime.node.nowEpochMs());
+  }
+
+  /**
+   * Lists the items that a Demand has accepted from the program since the last `reset`, in order.
+   * Adds that were merged by a key are one item.
+   * @param demand the Demand, or its name.
+   */
+  added<Req = unknown, Res = unknown>(
+    demand: Demand<Req, Res> | string,
+  ): Promise<AddedItem<Req, Res>[]>;
+  added(demand: { readonly name: string } | string): Promise<AddedItem<unknown, unknown>[]> {
+    return this.#runtime.itemsOf(typeof demand === "string" ? demand : demand.name);
+  }
+
+  /** Runs the items that are due, and those that they add. It is `advance(0)`. */
+  runDue(): Promise<void> {
+    return this.advance(0);
+  }
+
+  /**
+   * Moves the clock from timer to timer, and runs what is due at each. The clock stands still while
+   * a function of the program runs, unless that function waits for an outcome.
+   * @param durationMs 0 to 366 days.
+   * @throws {SdkError} `INVALID_OPTION`, or `TEST_TIMEOUT` if the work of one moment does not end.
+   */
+  async advance(durationMs: number): Promise<void> {
+    if (!(typeof durationMs === "number" && durationMs >= 0 && durationMs <= maxAdvanceMs)) {
+      const message = `advance: durationMs is ${durationMs}. It must be from 0 to ${maxAdvanceMs}.`;
+      throw new SdkError("INVALID_OPTION", message);
+    }
+    await this.#runtime.advance(durationMs);
+  }
+
+  /**
+   * Starts again with empty queues, no sessions and a new clock. Open tickets end with `SHUTDOWN`.
+   * The program's objects stay usable until it closes them.
+   * @throws {SdkError} `INVALID_OPTION`.
+   */
+  async reset(options: TestOptions = {}): Promise<void> {
+    const types = { now: "unchecked", demands: "unchecked", tiers: "unchecked" } as const;
+    checkOptions("reset", options, { ...types, timeoutMs: "number" });
+    await this.#runtime.reset(options);
+  }
+}

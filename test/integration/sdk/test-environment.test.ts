@@ -1,0 +1,340 @@
+/** `spillway/testing`. The test mode lasts as long as its process, so this file has its own. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
+import fastifyCookie from "@fastify/cookie";
+import fastifySession from "@fastify/session";
+import Fastify from "fastify";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import {
+  Capability,
+  CML,
+  Demand,
+  type DemandOptions,
+  RejectError,
+  RetryableError,
+  SessionCacheManager,
+  type SessionCacheOptions,
+  type WorkContext,
+} from "../../../sidecar/sdk/index.ts";
+import { Program } from "../../../sidecar/sdk/program.ts";
+import { SpillwayStore } from "../../../sidecar/sdk/session-stores/fastify-session.ts";
+import { TestEnvironment, useTestEnvironment } from "../../../sidecar/sdk/testing/index.ts";
+
+const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
+const start = new Date("2030-01-01T00:00:00Z");
+const environment = useTestEnvironment();
+const warnings: string[] = [];
+CML.Config.onWarning(({ code }) => warnings.push(code));
+
+beforeEach(() => environment.reset({ now: start }));
+afterEach(() => expect(warnings.splice(0)).toEqual([]));
+
+const elapsedMs = (): number => environment.now.getTime() - start.getTime();
+
+function demandOf(json: string, options: Partial<DemandOptions<unknown, unknown>> = {}) {
+  const demand = new Demand({ json, ...options } as DemandOptions<unknown, unknown>);
+  onTestFinished(() => demand.close({ graceMs: 0 }));
+  demand.announce();
+  return demand;
+}
+
+function workerOf(json: string, work: (request: unknown, context: WorkContext) => unknown) {
+  const capability = new Capability({ json }, work);
+  onTestFinished(() => capability.close({ graceMs: 0 }));
+  return capability;
+}
+
+/** @returns the request and the time of each attempt. */
+function recorderOf(json: string): [unknown, number][] {
+  const attempts: [unknown, number][] = [];
+  workerOf(json, (request) => void attempts.push([request, elapsedMs()]));
+  return attempts;
+}
+
+describe("items", () => {
+  test("are listed as a worker would get them, and wait until the test runs them", async () => {
+    const attempts = recorderOf("mail");
+    const mails = demandOf("mail");
+    const request = { at: start };
+    mails.addWorkItem(request, { priority: 1 });
+    mails.addWorkItem("urgent", { priority: 9 });
+    request.at = new Date(0);
+    expect(await environment.added(mails)).toMatchObject([
+      { request: { at: start.toISOString() }, options: { priority: 1 }, outcome: undefined },
+      { request: "urgent" },
+    ]);
+    expect(attempts).toEqual([]);
+    await environment.runDue();
+    expect(attempts).toEqual([
+      ["urgent", 0],
+      [{ at: start.toISOString() }, 0],
+    ]);
+    expect((await environment.added("mail"))[0]?.outcome?.kind).toBe("result");
+    mails.addWorkItem("later");
+    expect(await environment.added(mails)).toHaveLength(3);
+    expect(attempts).toHaveLength(2);
+  });
+
+  test("are listed once if a key merges them, and not at all if they are refused", async () => {
+    const mails = demandOf("mail");
+    mails.addWorkItem(1, { uniqueKey: "a" });
+    mails.addWorkItem(2, { uniqueKey: "a" });
+    mails.addWorkItem(3, { priority: 10 });
+    expect(await environment.added(mails)).toMatchObject([{ request: 2 }]);
+  });
+
+  test("run when the program waits for an outcome, also with protobuf", async () => {
+    const contract = { request: Text, response: Text };
+    await using texts = new Demand(contract);
+    texts.announce();
+    const { outcome } = texts.addWorkItem({ value: "a" });
+    await using _worker = new Capability(contract, ({ value }) => ({ value: `${value}!` }));
+    expect(await outcome).toMatchObject({ result: { value: "a!" } });
+  });
+
+  test("of several Demands all run in one slot without any time passing", async () => {
+    const attempts = recorderOf("mail");
+    const demands = ["a", "a", "b", "c"].map((name) => demandOf("mail", { name }));
+    for (let round = 1; round <= 3; round++) {
+      for (const demand of demands) for (let i = 0; i < 40; i++) demand.addWorkItem(i);
+      await environment.runDue();
+      expect(attempts).toHaveLength(160 * round);
+    }
+  });
+
+  test("that are due run when their Demand closes, and delayed ones do not hold it up", async () => {
+    const attempts = recorderOf("mail");
+    const mails = demandOf("mail");
+    mails.addWorkItem("now");
+    const delayed = mails.addWorkItem("later", { delayMs: 1 });
+    await mails.close({ graceMs: hourMs });
+    expect(attempts).toEqual([["now", 0]]);
+    expect(await delayed.outcome).toMatchObject({ system: { code: "DEMAND_CLOSED" } });
+  });
+});
+
+describe("the clock", () => {
+  test("starts a delayed item at its time, and no earlier", async () => {
+    const attempts = recorderOf("mail");
+    const mails = demandOf("mail");
+    mails.addWorkItem("delay", { delayMs: 30 * dayMs });
+    mails.addWorkItem("date", { runAt: new Date("2030-01-02T00:00:00Z") });
+    await environment.advance(30 * dayMs - 1);
+    expect(attempts).toEqual([["date", dayMs]]);
+    await environment.advance(1);
+    expect(attempts[1]).toEqual(["delay", 30 * dayMs]);
+  });
+
+  test("retries after the longest backoff, until the item is dead", async () => {
+    const times: number[] = [];
+    workerOf("mail", () => {
+      times.push(elapsedMs());
+      throw new Error("no connection");
+    });
+    const mails = demandOf("mail", { retry: { maxAttempts: 4, backoff: { initialMs: 1_000 } } });
+    mails.addWorkItem(1);
+    await environment.advance(hourMs);
+    expect(times).toEqual([0, 1_000, 3_000, 7_000]);
+    expect(await environment.added(mails)).toMatchObject([{ outcome: { kind: "error" } }]);
+    expect(warnings.splice(0)).toEqual(times.map(() => "ATTEMPT_FAILED"));
+  });
+
+  test("need not move for a retry without a delay", async () => {
+    workerOf("mail", (_, { attempt }) => {
+      if (attempt < 3) throw new RetryableError("BUSY", "busy", { delayMs: 0 });
+      return attempt;
+    });
+    expect(await demandOf("mail").addWorkItem(1).outcome).toMatchObject({ result: 3 });
+  });
+
+  test("follows the rate limit and the schedules that stand for a manifest", async () => {
+    const [mails, reports] = [recorderOf("mail"), recorderOf("report")];
+    const demand = demandOf("mail");
+    demandOf("report");
+    const schedules = [{ name: "nightly", cron: "0 2 * * *", request: '"night"' }];
+    const mail = {
+      rateLimit: { demand: { perSecond: 1 / 60 } },
+      queue: { durability: "replicated" },
+    } as const;
+    await environment.reset({ now: start, demands: { mail, report: { schedules } } });
+    for (const number of [1, 2, 3]) demand.addWorkItem(number);
+    await environment.advance(2 * dayMs);
+    expect(mails).toEqual([
+      [1, minuteMs],
+      [2, 2 * minuteMs],
+      [3, 3 * minuteMs],
+    ]);
+    expect(reports).toEqual([
+      ["night", 2 * hourMs],
+      ["night", 26 * hourMs],
+    ]);
+  });
+
+  test("stands still while an attempt or a handler waits for real I/O", async () => {
+    const times: number[] = [];
+    const wait = async () => void times.push((await sleep(20), elapsedMs()));
+    workerOf("mail", wait);
+    demandOf("mail").handler(wait).addWorkItem(1, { delayMs: 5 });
+    await environment.advance(hourMs);
+    expect(times).toEqual([5, 5]);
+  });
+
+  test("moves while an attempt waits for the outcome of a delayed item", async () => {
+    const [orders, payments] = [demandOf("order"), demandOf("payment")];
+    workerOf("payment", () => elapsedMs());
+    workerOf("order", async () => {
+      const paid = await payments.addWorkItem(1, { delayMs: 5 * minuteMs }).outcome;
+      await sleep(20);
+      return [paid.kind, elapsedMs()];
+    });
+    orders.addWorkItem(1);
+    await environment.runDue();
+    await environment.advance(hourMs);
+    const [order] = await environment.added(orders);
+    expect(order?.outcome).toMatchObject({ result: ["result", 5 * minuteMs] });
+  });
+
+  test("refuses to go back, and fake timers that would stop all work", async () => {
+    await expect(environment.advance(-1)).rejects.toMatchObject({ code: "INVALID_OPTION" });
+    vi.useFakeTimers();
+    const running = environment.runDue().finally(() => vi.useRealTimers());
+    await expect(running).rejects.toMatchObject({ code: "INVALID_OPTION" });
+  });
+});
+
+describe("work that does not end fails the test, and not the next one", () => {
+  test.for(["an attempt that hangs", "items that add items"])("%s", async (kind) => {
+    await environment.reset({ timeoutMs: 50 });
+    const mails = demandOf("mail");
+    workerOf("mail", async (request, { signal }) => {
+      if (request === "last") throw new RejectError("LAST", "the last one");
+      if (kind === "items that add items") mails.addWorkItem(1);
+      else await new Promise((resolve) => signal.addEventListener("abort", resolve));
+    });
+    mails.addWorkItem(1);
+    await expect(environment.runDue()).rejects.toMatchObject({ code: "TEST_TIMEOUT" });
+    await environment.reset();
+    mails.addWorkItem("last");
+    await environment.runDue();
+    expect(await environment.added(mails)).toMatchObject([
+      { outcome: { error: { code: "LAST" } } },
+    ]);
+  });
+});
+
+describe("isolation", () => {
+  test("a reset ends the tickets and forgets items and keys, but the objects work on", async () => {
+    const attempts = recorderOf("mail");
+    const mails = demandOf("mail");
+    const old = mails.addWorkItem("old", { idempotencyKey: "a" });
+    await environment.reset({ now: start });
+    expect(await old.outcome).toMatchObject({ system: { code: "SHUTDOWN" } });
+    expect(await environment.added(mails)).toEqual([]);
+    mails.addWorkItem("new", { idempotencyKey: "a" });
+    await environment.runDue();
+    expect(attempts).toEqual([["new", 0]]);
+    expect(await mails.lookup(await old.id).catch(() => undefined)).toBeUndefined();
+  });
+
+  test("two environments never see each other's items", async () => {
+    const results = ["a", "b"].map(async (name) => {
+      const { host } = new TestEnvironment();
+      await using demand = new Demand({ json: "invoice" }, host);
+      await using _worker = new Capability({ json: "invoice" }, () => name, host);
+      demand.announce();
+      return await Promise.all([1, 2, 3].map((it) => demand.addWorkItem(it).outcome));
+    });
+    expect(await Promise.all(results)).toMatchObject(
+      ["a", "b"].map((result) => [{ result }, { result }, { result }]),
+    );
+  });
+
+  test("the program's configuration is ignored, at any time", async () => {
+    const attempts = recorderOf("mail");
+    CML.Config.setNoCAMode();
+    CML.Config.useSidecar("");
+    await demandOf("mail").addWorkItem(1).outcome;
+    expect(attempts).toHaveLength(1);
+  });
+
+  test("a program that has started outside the environment is refused", async () => {
+    const [working, withSessions] = [new Program(), new Program()];
+    working.config.useSidecar("/nowhere");
+    const hold = working.acquire();
+    onTestFinished(() => hold.release());
+    withSessions.addSessions();
+    for (const program of [working, withSessions]) {
+      expect(() => new TestEnvironment(program)).toThrow(
+        expect.objectContaining({ code: "CONFIG_IN_USE" }),
+      );
+    }
+  });
+
+  test("a wrong schedule or option is refused, and changes nothing", async () => {
+    const schedules = [{ name: "never", cron: "wrong", request: "1" }];
+    const refusal = expect.objectContaining({ code: "INVALID_OPTION" });
+    const mails = demandOf("mail");
+    mails.addWorkItem(1);
+    expect(() => demandOf("report", { schedules })).toThrow(refusal);
+    await expect(environment.reset({ demands: { mail: { schedules } } })).rejects.toThrow(refusal);
+    await expect(environment.reset({ now: new Date(Number.NaN) })).rejects.toThrow(refusal);
+    const tiers = { shop: { ttl: { idleMs: -1 } } };
+    await expect(environment.reset({ tiers })).rejects.toThrow(refusal);
+    expect(await environment.added(mails)).toMatchObject([{ outcome: undefined }]);
+  });
+});
+
+describe("sessions", () => {
+  const tier = { sidecar: { socketPath: "", tier: "shop" } };
+
+  function sessionsOf(options: SessionCacheOptions): SessionCacheManager {
+    const sessions = new SessionCacheManager(options);
+    onTestFinished(() => sessions.close());
+    return sessions;
+  }
+
+  test("expire by the clock, and tell their listener", async () => {
+    const sessions = sessionsOf({ table: "/nowhere/shop", create: true, ttlMs: hourMs });
+    const expired: unknown[] = [];
+    sessions.on("expire", (it) => void expired.push(it));
+    await sessions.set("ann", "1", { tags: ["user"] });
+    await environment.advance(hourMs - 1);
+    expect(await sessions.list({ tag: "user" })).toMatchObject([{ createdAtMs: start.getTime() }]);
+    expect(sessions.getLocal("ann")).toEqual(Buffer.from("1"));
+    await environment.advance(1);
+    expect(await sessions.get("ann")).toBeUndefined();
+    expect(expired).toEqual([{ id: "ann" }]);
+  });
+
+  test("are shared by the managers of one tier, and end with a reset", async () => {
+    const [writer, reader] = [sessionsOf(tier), sessionsOf({ ...tier, readOnly: true })];
+    await writer.set("ann", "1");
+    expect(await reader.get("ann")).toEqual(Buffer.from("1"));
+    await expect(reader.delete("ann")).rejects.toMatchObject({ code: "READ_ONLY" });
+    await environment.reset({ tiers: { shop: { ttl: { idleMs: minuteMs } } } });
+    expect(reader.getLocal("ann")).toBeUndefined();
+    await writer.set("bob", "2");
+    await environment.advance(minuteMs);
+    expect(reader.getLocal("bob")).toBeUndefined();
+  });
+
+  test("of a web framework are extended by use, and end without it", async () => {
+    const app = Fastify();
+    onTestFinished(() => app.close());
+    const store = new SpillwayStore({ sessions: sessionsOf(tier) });
+    const cookie = { secure: false, maxAge: hourMs };
+    await app
+      .register(fastifyCookie)
+      .register(fastifySession, { secret: "s".repeat(32), store, cookie });
+    app.get("/", (request) => request.session.sessionId);
+    const first = await app.inject("/");
+    const headers = { cookie: String(first.headers["set-cookie"]).split(";")[0] };
+    const isSameAfter = async (durationMs: number): Promise<boolean> => {
+      await environment.advance(durationMs);
+      return (await app.inject({ url: "/", headers })).body === first.body;
+    };
+    expect(await isSameAfter(50 * minuteMs)).toBe(true);
+    expect(await isSameAfter(50 * minuteMs)).toBe(true);
+    expect(await isSameAfter(61 * minuteMs)).toBe(false);
+  });
+});
