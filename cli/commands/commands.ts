@@ -45,6 +45,7 @@ function upCommand(program: Command, { host, onDone }: CommandContext): void {
     .argument("<folder>", folderHelp)
     .option("--json", "print one JSON object per line, also all logs of the sidecars")
     .option("--console", "also serve the console, and print its address")
+    .option("--watch", "restart a program when its source files change")
     .option(
       "--relief <count>",
       "number of sidecars that keep shared sessions: 1, or 3 to 9",

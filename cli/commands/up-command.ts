@@ -15,6 +15,7 @@ import type { HostEnvironment } from "../host-environment.ts";
 export interface UpFlags {
   readonly json?: true;
   readonly console?: true;
+  readonly watch?: true;
   readonly relief: number;
 }
 
@@ -67,6 +68,7 @@ export async function runUp(
       stateRoots: host.stateRoots,
       ownCommand: host.ownCommand,
       reliefs: flags.relief,
+      watchesSources: flags.watch,
       signal: starting.signal,
       nowEpochMs: Date.now,
       ...(flags.console && { serveConsole }),

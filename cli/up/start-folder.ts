@@ -76,6 +76,8 @@ export interface UpOptions {
   readonly ownCommand: string;
   /** The number of relief nodes. */
   readonly reliefs: number;
+  /** Restarts a program when its source files change. @default false */
+  readonly watchesSources?: boolean;
   /** Aborts the start, on Ctrl-C. */
   readonly signal: AbortSignal;
   /**
@@ -135,6 +137,7 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
   try {
     // Watch first, so that changes during the start are not missed.
     running.watch();
+    if (options.watchesSources === true) running.watchSources();
     throwIfStopped(options.signal);
     const ports = await planPorts(loaded.apps, isPortFree);
     const redisPorts = await planRedisPorts(loaded, ports, (it) => context.heldPorts.hold(it));

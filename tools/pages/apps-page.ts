@@ -71,6 +71,23 @@ has run for 10 s. With \`restart: on-failure\`, the default, a program that exit
 shows which programs keep failing, with their last error line. After you change \`apps.yaml\`, restart
 \`spillway up\`. Start Python with \`-u\`, or you see its output only when it exits.
 
+## When its files change
+
+\`spillway up --watch FOLDER\` restarts a program when you save one of its source files, also if it has finished or keeps failing. Its
+sidecar keeps running, so queues and sessions stay. The program gets SIGTERM and 4 s to finish its items. An item that it does not
+finish is retried, as after a crash.
+
+| a change of | restarts |
+|---|---|
+| a file that a \`command\` names, and that no file imports | the programs with that command |
+| any other JavaScript or TypeScript file | all programs but those that \`python\` runs |
+| any other Python file | all programs but those that \`node\` runs |
+| any other \`.sh\`, \`.go\`, \`.rb\`, \`.php\` or \`.java\` file | the programs that neither of them runs |
+
+Only these kinds of files count, and a program's own executable. So a program may write logs and data, also as JSON, into the folder.
+Hidden files and folders, \`node_modules\`, Python's environments and files outside the folder are not watched. Manifests and \`.proto\`
+files take effect without \`--watch\`.
+
 ## Where the state is
 
 Queues with \`durability: Disk\` and sessions with \`aging\` are stored below \`$XDG_STATE_HOME/spillway\`, by default

@@ -37,13 +37,16 @@ export function listFolder(folder: FolderName): FolderFiles {
   return {
     manifests,
     hasApps: names.includes(appsFileName),
-    protos: listProtos(folder),
+    protos: listFiles(folder, (path) => path.endsWith(".proto")),
   };
 }
 
-/** Follows symbolic links. Skips hidden folders and those of package managers. */
-function listProtos(folder: FolderName): string[] {
-  const protos: string[] = [];
+/**
+ * Follows symbolic links. Skips hidden files and folders, and those of package managers.
+ * @returns Paths relative to the folder, the shallowest first.
+ */
+export function listFiles(folder: FolderName, isWanted: (path: string) => boolean): string[] {
+  const files: string[] = [];
   const seen = new Set<string>();
   const folders = [""];
   for (const relative of folders) {
@@ -54,11 +57,11 @@ function listProtos(folder: FolderName): string[] {
     for (const entry of entries) {
       const path = join(relative, entry.name);
       if (entry.name.startsWith(".") || packageFolders.includes(entry.name)) continue;
-      if (entry.name.endsWith(".proto") && !entry.isDirectory()) protos.push(path);
+      if (!entry.isDirectory() && isWanted(path)) files.push(path);
       else if (entry.isDirectory() || entry.isSymbolicLink()) folders.push(path);
     }
   }
-  return protos;
+  return files;
 }
 
 const packageFolders = ["node_modules", "site-packages"];

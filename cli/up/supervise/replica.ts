@@ -116,6 +116,17 @@ export class Replica {
     this.#program?.start();
   }
 
+  /** Starts the program again, also if it has finished. The sidecar keeps running. */
+  async restartProgram(reason: string, graceMs: number): Promise<void> {
+    if (this.#program === undefined) return;
+    this.#components.output.event("info", `${reason}: restarting ${this.plan.name}`);
+    await this.#program.restart(graceMs);
+    // The exits of the old code must not count as a crash loop of the new one.
+    this.#lastEndsMs = [];
+    this.#isFinished = false;
+    this.#components.onChanged();
+  }
+
   /** Stops the program's whole process group, without a restart. */
   async stopProgram(graceMs: number): Promise<void> {
     await this.#program?.stop(graceMs);

@@ -3,9 +3,10 @@
  *
  *     idle ── start() ──▶ running ── exit ──▶ waiting ── delay ──▶ running
  *                            │                   │
- *                            └──── stop() ───────┴──▶ stopped (final)
+ *                            └──── stop() ───────┴──▶ stopped
  *
- * If the plan allows no restart, an exit leads from running to stopped.
+ * If the plan allows no restart, an exit leads from running to stopped. `restart()` leads through
+ * stopped to running, unless `stop()` or `kill()` was called.
  *
  * The process leads its own process group, so that its children can be killed with it, and so that
  * a Ctrl-C at the terminal reaches only `up`.
@@ -13,6 +14,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Writable } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
+import { errorMessage } from "../../../runtime/error-message.ts";
 import { processStartTime } from "../../../runtime/process/process-start-time.ts";
 import { killGroup } from "../state/leftovers.ts";
 import { LineSplitter } from "./line-splitter.ts";
@@ -65,6 +67,7 @@ export class SupervisedProcess {
   readonly #listener: ProcessListener;
   #state: State = { name: "idle" };
   #stopping = false;
+  #restarting: Promise<void> | undefined;
   #lastDelayMs: number | undefined;
   #restarts = 0;
   #lastEnd: string | undefined;
@@ -101,6 +104,21 @@ export class SupervisedProcess {
    */
   async stop(graceMs: number): Promise<void> {
     this.#stopping = true;
+    await (this.#restarting ?? this.#terminate(graceMs));
+  }
+
+  /** Ends the process like `stop`, and starts it again at once. It has no effect before `start`. */
+  async restart(graceMs: number): Promise<void> {
+    if (this.#state.name === "idle" || this.#stopping) return;
+    this.#restarting ??= this.#terminate(graceMs).then(() => {
+      this.#restarting = undefined;
+      this.#lastDelayMs = undefined;
+      if (!this.#stopping) this.#spawn();
+    });
+    await this.#restarting;
+  }
+
+  async #terminate(graceMs: number): Promise<void> {
     const state = this.#state;
     if (state.name === "waiting") clearTimeout(state.timer);
     if (state.name !== "running") {
@@ -127,13 +145,8 @@ export class SupervisedProcess {
 
   #spawn(): void {
     this.#listener.onStarting?.();
-    const [file, ...args] = this.#plan.command;
-    const child = spawn(file, args, {
-      cwd: this.#plan.folder,
-      env: { ...this.#plan.environment },
-      detached: true,
-      stdio: [this.#plan.holdsPipe ? "pipe" : "ignore", "pipe", "pipe", this.#plan.descriptor],
-    });
+    const child = this.#trySpawn();
+    if (child === undefined) return;
     const startTime = child.pid === undefined ? undefined : processStartTime(child.pid);
     const { pid } = child;
     const process = pid === undefined || startTime === undefined ? undefined : { pid, startTime };
@@ -143,6 +156,23 @@ export class SupervisedProcess {
     });
     this.#follow(child);
     if (process !== undefined) this.#listener.onStarted(process, child.stdin);
+  }
+
+  /** Node throws some errors instead of emitting them, such as ETXTBSY while a compiler writes. */
+  #trySpawn(): ChildProcess | undefined {
+    const [file, ...args] = this.#plan.command;
+    try {
+      return spawn(file, args, {
+        cwd: this.#plan.folder,
+        env: { ...this.#plan.environment },
+        detached: true,
+        stdio: [this.#plan.holdsPipe ? "pipe" : "ignore", "pipe", "pipe", this.#plan.descriptor],
+      });
+    } catch (error) {
+      this.#lastEnd = errorMessage(error);
+      this.#restartOrFinish(this.#lastEnd, null, 0);
+      return undefined;
+    }
   }
 
   #follow(child: ChildProcess): void {
@@ -166,7 +196,7 @@ export class SupervisedProcess {
     const state = this.#state;
     if (state.name !== "running" || state.child !== child) return;
     this.#lastEnd = how;
-    if (this.#stopping) {
+    if (this.#stopping || this.#restarting !== undefined) {
       this.#state = { name: "stopped" };
       this.#listener.onEnded(how, undefined);
       for (const resolve of this.#exitWaiters.splice(0)) resolve();
@@ -174,12 +204,15 @@ export class SupervisedProcess {
     }
     // Surviving children would hold on to the port, and run beside the restarted process.
     if (child.pid !== undefined) killGroup(child.pid);
+    this.#restartOrFinish(how, exitCode, performance.now() - state.startedAtMs);
+  }
+
+  #restartOrFinish(how: string, exitCode: number | null, uptimeMs: number): void {
     if (!shouldRestart(this.#plan.restart, exitCode)) {
       this.#state = { name: "stopped" };
       this.#listener.onFinished?.(how);
       return;
     }
-    const uptimeMs = performance.now() - state.startedAtMs;
     const delayMs = restartDelayMs(this.#lastDelayMs, uptimeMs);
     this.#lastDelayMs = delayMs;
     const timer = setTimeout(() => {
