@@ -58,7 +58,7 @@ export class LocalError extends CodedError<LocalErrorCode> {
 /** Formats a problem as `FILE:LINE:COLUMN: what is wrong. What to do.` */
 export function formatProblem({ file, line, column, text, remedy }: Problem): string {
   const position = [file, line, column].filter((part) => part !== undefined).join(":");
-  return `${position === "" ? "" : `${position}: `}${text}. ${remedy}`;
+  return `${position === "" ? "" : `${position}: `}${text}. ${remedy}`.trimEnd();
 }
 
 function formatProblems(problems: readonly Problem[]): string {

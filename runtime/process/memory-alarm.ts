@@ -140,11 +140,21 @@ export class MemoryMonitor implements MemoryAlarm {
 export function readMemoryUse(containerBytes: number): MemoryUse {
   const status = readStatus();
   const bytesOf = (field: RegExp): number => Number(field.exec(status)?.[1] ?? 0) * 1_024;
-  const usedBytes = bytesOf(/^RssAnon:\s+(\d+)/m) || process.memoryUsage.rss();
+  const usedBytes = bytesOf(/^RssAnon:\s+(\d+)/m) || residentBytes();
   const limitBytes = Math.max(usedBytes, containerBytes - bytesOf(/^RssShmem:\s+(\d+)/m));
   const heap = getHeapStatistics();
   const share = Math.max(usedBytes / limitBytes, heap.used_heap_size / heap.heap_size_limit);
   return { share, limitBytes };
+}
+
+/** On Linux, Node needs a file of /proc for this. Without it, only what V8 holds is counted. */
+export function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    const heap = getHeapStatistics();
+    return heap.total_physical_size + heap.external_memory;
+  }
 }
 
 /** @returns an empty string on systems other than Linux, or if the file cannot be opened. */

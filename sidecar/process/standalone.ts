@@ -31,6 +31,7 @@ import { errorMessage } from "../../runtime/error-message.ts";
 import { NodeError } from "../../runtime/node-error.ts";
 import { identityInPem, type PemIdentity } from "../../runtime/identity/pem-identity.ts";
 import { whyNotPrivate, whyOthersCanChange } from "../../runtime/process/private-folder.ts";
+import { whyNoSessions } from "../../runtime/process/sessions-platform.ts";
 import { certificateNameOf, isOfService } from "../../runtime/pure/node-id.ts";
 import { standaloneSockets } from "../../runtime/standalone-sockets.ts";
 import { tryLockFile } from "../sessions/shm/index.ts";
@@ -147,6 +148,8 @@ function nodeConfigOf(
   { suffix, memoryFolder }: { readonly suffix: string; readonly memoryFolder: string },
 ): NodeConfig {
   const { name, credentials, folder, admin, resources, descriptorSets } = node;
+  const why = resources.some(({ kind }) => kind === "SessionTier") ? whyNoSessions() : undefined;
+  if (why !== undefined) throw new NodeError("START_FAILED", why);
   const { certificateFile, privateKeyFile, caFile = certificateFile } = credentials;
   const socketOf = (it: StandaloneNode["sockets"][number]) =>
     node.sockets.includes(it) ? standaloneSockets(folder)[it] : "";

@@ -8,6 +8,7 @@ import {
   type MemoryAlarm,
   MemoryMonitor,
   readMemoryUse,
+  residentBytes,
 } from "../../runtime/process/memory-alarm.ts";
 import { shrinkWhenIdle } from "../../runtime/process/idle-memory.ts";
 import { memoryLimitBytes } from "../../runtime/process/memory-limit.ts";
@@ -43,7 +44,7 @@ export function watchMemory(logger: Logger): MemoryAlarm {
         const { user, system } = process.threadCpuUsage();
         return (user + system) / 1_000;
       },
-      residentBytes: () => process.memoryUsage.rss(),
+      residentBytes,
       // V8 reads the flag at each decision: `Heap::ShouldOptimizeForMemoryUsage`.
       setSaving: (isSaving) => setFlagsFromString(`--${isSaving ? "" : "no-"}memory-saver-mode`),
       trim: () => trim?.(),

@@ -6,6 +6,7 @@ import {
   selects,
   type SessionTier,
 } from "../../../resources/index.ts";
+import { whyNoSessions } from "../../../runtime/process/sessions-platform.ts";
 import { appsFileName, type LocatedApp, readApps } from "./apps-file.ts";
 import {
   type DescriptorConfigMap,
@@ -139,6 +140,7 @@ export function checkAgainstApps(
   manifests: LoadedManifests,
   apps: readonly LocatedApp[],
 ): readonly string[] {
+  throwIfAny(platformProblems(manifests));
   throwIfAny(manifests.capabilities.flatMap((it) => deliverProblems(it, apps)));
   throwIfAny(apps.flatMap(({ app }) => redisProblems(manifests, app)));
   return unselectedWarnings(manifests, apps);
@@ -164,6 +166,12 @@ export function checkDurabilities({ demands }: LoadedManifests, before: LoadedMa
 
 function throwIfAny(problems: readonly Problem[]): void {
   if (problems.length > 0) throw new LocalError("MANIFEST_INVALID", problems);
+}
+
+function platformProblems({ tiers: [tier] }: LoadedManifests): Problem[] {
+  const why = whyNoSessions();
+  if (tier === undefined || why === undefined) return [];
+  return [{ file: tier.document.file, text: why, remedy: "" }];
 }
 
 /** The port of `deliver` must be the program's port. Each replica then substitutes its own. */

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { processStartTime } from "../../../runtime/process/process-start-time.ts";
+import { processStartTime, unknownStartTime } from "../../../runtime/process/process-start-time.ts";
 import type { ProcessIdentity, RunRecord } from "./run-record.ts";
 
 /** An environment variable of each sidecar that identifies the run. */
@@ -70,6 +70,7 @@ function leftoversOf(record: RunRecord, program: RunRecord["programs"][number]):
 }
 
 function isOurs({ process, marker }: Leftover): boolean {
+  if (process.startTime === unknownStartTime) return false;
   return isAlive(process) && hasMarker(process.pid, marker);
 }
 

@@ -16,6 +16,7 @@ import type { StandaloneNode } from "../../process/standalone.ts";
 import { nodeLogger } from "../node-logger.ts";
 import { SdkError } from "../sdk-error.ts";
 import { emitNodeWarning } from "../warning.ts";
+import { checkPlatform } from "./session-errors.ts";
 import { invalid, type ResolvedSessionOptions, type TierPlace } from "./session-options.ts";
 
 /** A relay or a relief node that `spillway run` runs. */
@@ -76,6 +77,7 @@ export class RelayNode {
    * @throws {SdkError} `TABLE_UNUSABLE`, `NODE_FAILED`. It may then be called again.
    */
   async open(): Promise<void> {
+    checkPlatform();
     const { folder } = this.#node;
     // Another user who had made the folder would get all sessions.
     const why = tryPrivateFolder(folder);

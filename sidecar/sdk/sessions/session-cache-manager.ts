@@ -24,7 +24,7 @@ import type {
   SessionWrite,
 } from "./managed-sessions.ts";
 import { RelayNode, type RelayOptions } from "./relay-node.ts";
-import { sessionError } from "./session-errors.ts";
+import { checkPlatform, sessionError } from "./session-errors.ts";
 import {
   eventOfRemoval,
   Listeners,
@@ -436,6 +436,7 @@ async function openSessions(
   signal: AbortSignal,
   onReplaced: () => void,
 ): Promise<ManagedSessions> {
+  checkPlatform();
   const { location, create, readOnly, request, hashSeed, waitMs } = options;
   const tier =
     "table" in location

@@ -1,4 +1,5 @@
 /** Converts the errors of a table to `SdkError`s. */
+import { whyNoSessions } from "../../../runtime/process/sessions-platform.ts";
 import { TableError, type TableErrorCode } from "../../sessions/table/index.ts";
 import type { ShmErrorCode } from "../../sessions/shm/index.ts";
 import { SdkError, type SdkErrorCode } from "../sdk-error.ts";
@@ -25,6 +26,12 @@ export function sessionError(error: unknown): unknown {
     return new SdkError(codes[error.code], `sessions: ${error.message}`, { cause: error });
   }
   return error;
+}
+
+/** @throws {SdkError} `TABLE_UNUSABLE` outside Linux. */
+export function checkPlatform(): void {
+  const why = whyNoSessions();
+  if (why !== undefined) throw new SdkError("TABLE_UNUSABLE", `sessions: ${why}`);
 }
 
 /** Checks the name, because the class is loaded only with the table. */

@@ -2,6 +2,7 @@
  * The few system calls that Node lacks. They work on descriptors that Node has opened, because Node
  * closes those on exec and when a worker thread ends.
  */
+import { constants } from "node:os";
 import { getSystemErrorMap } from "node:util";
 import { isMainThread } from "node:worker_threads";
 import koffi from "koffi";
@@ -78,8 +79,8 @@ const lockType = { write: 1, none: 2 } as const;
 const protection = { read: 1, readWrite: 3 } as const;
 const mapShared = 1;
 const lockExclusiveNow = 2 | 4;
-/** `EAGAIN` and `EACCES`. POSIX allows either. */
-const lockedByOther = { again: 11, denied: 13 } as const;
+/** POSIX allows either. The numbers differ between systems, and `flock` is used on all of them. */
+const lockedByOther = [constants.errno.EAGAIN, constants.errno.EACCES];
 const mapFailed = 0xffff_ffff_ffff_ffffn;
 const madviseCollapse = 25;
 /** A huge page replaces 512 normal ones. */
@@ -178,7 +179,7 @@ export function tryLockByte(descriptor: number, byte: number): boolean {
 function wasLockGranted(result: number): boolean {
   if (result === 0) return true;
   const errno = koffi.errno();
-  if (errno === lockedByOther.again || errno === lockedByOther.denied) return false;
+  if (lockedByOther.includes(errno)) return false;
   throw syscallError("locking", errno);
 }
 
