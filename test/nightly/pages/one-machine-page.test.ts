@@ -14,10 +14,12 @@ const page = readFileSync(join(top, "docs/one-machine.md"), "utf8");
 
 async function followPage(machine: SystemdMachine): Promise<void> {
   mkdirSync(machine.path("/srv/shop"));
-  await machine.run(`cp -a ${installed}/node_modules /srv/shop`);
-  await machine.run(
-    `cd /srv/shop/node_modules; mkdir .bin; ln -s ../spillway/dist/cli/main.js .bin/spillway; chmod +x .bin/spillway`,
-  );
+  await machine.run(`
+    cp -a ${installed}/node_modules /srv/shop
+    cd /srv/shop/node_modules
+    mkdir -p .bin
+    ln -sf ../spillway-cli/dist/cli/main.js .bin/spillway
+    chmod +x .bin/spillway`);
   for (const { text, line } of blocksOf(page)) {
     const before = page.split("\n")[line - 3] ?? "";
     const [, file] = /^`(\S+)`:$/.exec(before) ?? [];
