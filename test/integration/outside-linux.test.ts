@@ -159,6 +159,17 @@ rooted("outside Linux", () => {
     expect(run).toEqual({ code: 0, output: "42\n" });
   });
 
+  test("spillway/testing has sessions", async () => {
+    const program = `
+      import { SessionCacheManager } from "spillway";
+      import { useTestEnvironment } from "spillway/testing";
+      useTestEnvironment();
+      const sessions = new SessionCacheManager({ table: "/dev/shm/shop", create: true });
+      await sessions.set("4711", "Ann");
+      console.log(String(await sessions.get("4711")));`;
+    expect(await new System(repository).run("-e", program)).toEqual({ code: 0, output: "Ann\n" });
+  });
+
   test("a folder with a SessionTier can be prepared for a cluster", async () => {
     const output = await new System(repository).cli("contract examples/thumbnails");
     expect(output).toContain("kind: ConfigMap");
