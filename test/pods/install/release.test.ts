@@ -80,7 +80,8 @@ test("the plain manifest runs the example", async () => {
       .join("\n");
     kubectl(["delete", "--ignore-not-found", "--cascade=foreground", "-f", "-"], { input });
   });
-  kubectl(["apply", "--server-side", "-f", file]);
+  // What Helm has left in this cluster would conflict with another manager.
+  kubectl(["apply", "--server-side", "--field-manager=helm", "-f", file]);
   rolledOut(systemNamespace, ["spillway-operator"]);
   await expectTheExampleToWork();
 });
