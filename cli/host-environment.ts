@@ -53,15 +53,18 @@ export function readHostEnvironment({ env, argv, cwd, isTerminal }: ProcessView)
 /** The compiled entry point, relative to the package's folder. */
 const ownScript = "dist/cli/main.js";
 
+/** Without `--no`, npx would download a stranger's package in a folder that lacks ours. */
+const throughNpx = "npx --no spillway";
+
 /**
  * An installed command is invoked by its name. In the package's own folder, or where the package is
  * a dependency, npx finds it and the Node that it needs. Any other script is invoked by its path.
  */
 function ownCommand(script: string, cwd: string): string {
   if (basename(script) === "spillway") {
-    return dirname(script).endsWith("node_modules/.bin") ? "npx spillway" : "spillway";
+    return dirname(script).endsWith("node_modules/.bin") ? throughNpx : "spillway";
   }
   const relativePath = relative(cwd, script);
-  if (relativePath === ownScript) return "npx spillway";
+  if (relativePath === ownScript) return throughNpx;
   return `node ${relativePath.startsWith("..") ? script : relativePath}`;
 }

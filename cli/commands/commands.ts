@@ -21,7 +21,7 @@ export function createCommands(context: CommandContext): Command {
     .description("Run work on other pods without a message broker, and share sessions.")
     .version(context.version)
     .addHelpText("after", exitCodeHelp)
-    .showHelpAfterError("(spillway --help lists the commands)")
+    .showHelpAfterError("(spillway help lists the commands)")
     .exitOverride();
   initCommand(program, context);
   upCommand(program, context);

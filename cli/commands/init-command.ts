@@ -30,7 +30,7 @@ export function initCommand(program: Command, { host, onDone }: CommandContext):
 
 /**
  * Node treats .ts files as modules only if the nearest package.json says so. This file is not
- * written inside this package (`npx spillway` in a checkout): the package's own file applies there,
+ * written inside this package (`npx --no spillway` in a checkout): the package's own file applies there,
  * and a second one would prevent programs from resolving "spillway".
  */
 const packageFile = `${JSON.stringify({ private: true, type: "module" }, undefined, 2)}\n`;

@@ -102,6 +102,14 @@ export function linkFindings(page: SourceFile, known: Known): Finding[] {
   return findings;
 }
 
+/** @returns all code of a page, with the line at which each piece begins. */
+function blocksAndSpans(text: string): { readonly code: string; readonly line: number }[] {
+  return [...text.matchAll(/```[^\n]*\n([\s\S]*?)```|`([^`\n]+)`/g)].map((match) => ({
+    code: match[1] ?? match[2] ?? "",
+    line: lineAt(text, match.index),
+  }));
+}
+
 /** `node FILE.ts` runs only under the package's own Node, which npm scripts find. */
 function bareNode(text: string): string[] {
   const commands = text.matchAll(/(?:^|[\s;&|(])(node (?:-\S+ )*[^\s-]\S*\.ts)\b/gm);
@@ -114,10 +122,7 @@ function bareNode(text: string): string[] {
  */
 export function commandFindings(page: SourceFile, known: Known): Finding[] {
   const findings: Finding[] = [];
-  const code = [...page.text.matchAll(/```[^\n]*\n([\s\S]*?)```|`([^`\n]+)`/g)];
-  for (const span of code) {
-    const text = span[1] ?? span[2] ?? "";
-    const line = lineAt(page.text, span.index);
+  for (const { code: text, line } of blocksAndSpans(page.text)) {
     const check = (pattern: RegExp, names: ReadonlySet<string>, what: string): void => {
       for (const match of text.matchAll(pattern)) {
         const name = match[1] ?? "";
@@ -143,6 +148,24 @@ export function commandFindings(page: SourceFile, known: Known): Finding[] {
     );
   }
   return findings;
+}
+
+/**
+ * Without `--no`, npx downloads a missing program from the registry, where its name may be a
+ * stranger's. With it, npx takes the options that stand directly after the program's name.
+ */
+export function npxFindings({ path, text }: SourceFile): Finding[] {
+  const rules = [
+    [/\bnpx (?!--no(?!\S))[\w@-]\S*/g, "may download a package", "write npx --no"],
+    [/\bnpx --no [\w@]\S* -\S*/g, "gives its option to npm", "write a subcommand first"],
+  ] as const;
+  return blocksAndSpans(text).flatMap(({ code, line }) =>
+    rules.flatMap(([pattern, problem, remedy]) =>
+      [...code.matchAll(pattern)].map(([command]) => {
+        return { path, line, message: `npx: "${command}" ${problem}`, remedy };
+      }),
+    ),
+  );
 }
 
 /** YAML in pages parses: each document, of each block. */

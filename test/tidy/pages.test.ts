@@ -12,6 +12,7 @@ import {
   limitRows,
   linkFindings,
   mapFindings,
+  npxFindings,
   pathFindings,
   tableFindings,
   yamlFindings,
@@ -71,6 +72,10 @@ describe("documentation pages", () => {
       ...pathFindings(page, known),
     ]);
     expect(asLines(findings)).toEqual([]);
+  });
+
+  test("never let npx download a package", () => {
+    expect(asLines(pages.flatMap(npxFindings))).toEqual([]);
   });
 
   test("contain only TypeScript that parses", () => {
@@ -144,7 +149,7 @@ describe("the checks of documentation pages", () => {
   test("detect a command that does not exist", () => {
     const wrong = (text: string): number => commandFindings(page(text), known).length;
     expect(
-      wrong("`npm run bench -- transport`, `npm test`, `npx vitest run`, `spillway up a`"),
+      wrong("`npm run bench -- transport`, `npm test`, `npx --no vitest run`, `spillway up a`"),
     ).toBe(0);
     expect(wrong("`npm run gone`")).toBe(1);
     expect(wrong("`helm upgrade a b --set operator.replicas=3`")).toBe(0);
@@ -156,6 +161,14 @@ describe("the checks of documentation pages", () => {
     expect(wrong("`npm ci && node --no-warnings draw.ts`")).toBe(1);
     expect(wrong("It needs Node 24: `node draw.ts`")).toBe(0);
     expect(wrong("`node dist/main.js`, `node`, or a node of `frame.ts`")).toBe(0);
+  });
+
+  test("detect an npx that may download, or that takes the program's option", () => {
+    const wrong = (text: string): number => npxFindings(page(text)).length;
+    expect(wrong("`npx --no spillway up --console`, and npx finds it, as `npx` does")).toBe(0);
+    expect(wrong("`npx spillway up`")).toBe(1);
+    expect(wrong("```sh\n(cd shop && npx --yes buf generate)\n```")).toBe(1);
+    expect(wrong("`npx --no spillway --help`")).toBe(1);
   });
 
   test("detect a path that does not exist", () => {

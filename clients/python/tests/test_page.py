@@ -23,7 +23,7 @@ def test_the_page_does_what_it_shows() -> None:
         command: list[str] = []
         for name, language, text in blocks:
             if language == "sh":
-                command = cli_command(*text.removeprefix("npx spillway ").split())
+                command = cli_command(*text.removeprefix("npx --no spillway ").split())
             elif language == "text":
                 assert producer_lines(command, folder) == text.splitlines()
             else:

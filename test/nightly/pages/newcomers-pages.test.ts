@@ -77,7 +77,7 @@ class Reader {
 
   /** Types commands. @param shown what the page says that they print. */
   async type(commands: string, shown: string | undefined): Promise<void> {
-    if (commands.startsWith("npx spillway up ")) {
+    if (commands.startsWith("npx --no spillway up ")) {
       await this.pressCtrlC();
       this.#startUp(commands);
       if (shown !== undefined) await this.see(shown);
@@ -87,7 +87,7 @@ class Reader {
     const isRefused = shown?.startsWith("spillway: ") === true;
     const command = isRefused ? `! ${typed.trim()} 2>&1` : typed;
     // Asking again harms nobody, and the workers may need another moment.
-    const isQuestion = /^(cat|tail|npx spillway (status|explain)) /.test(command);
+    const isQuestion = /^(cat|tail|npx --no spillway (status|explain)) /.test(command);
     const look = async (): Promise<true> => {
       const printed = await this.#print(command);
       if (shown !== undefined) expect(linesOf(printed), command).toEqual(linesOf(shown));

@@ -144,7 +144,9 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       const hosts = new Hosts();
       for (const step of [1, 2, 3]) await hosts.follow(step);
       expect(await hosts.follow(4)).toContain('"cents": 1000');
-      const relief = JSON.parse(await hosts.run("b", "npx spillway status --json relief-2.yaml"));
+      const relief = JSON.parse(
+        await hosts.run("b", "npx --no spillway status --json relief-2.yaml"),
+      );
       expect(relief.peers.filter(({ id }: { id: string }) => id.startsWith("web"))).toEqual([]);
 
       writeFileSync(join(hosts.folder("c"), "load.mjs"), load);

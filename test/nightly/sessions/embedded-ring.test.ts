@@ -23,7 +23,7 @@ test("the program in docs/ring.md prints the documented output and exits", async
   writeFileSync(join(cwd, "counter.mjs"), text);
   const script = (commands?.text ?? "")
     .replaceAll(/^node/gm, process.execPath)
-    .replace("npx spillway", `${process.execPath} node_modules/spillway-cli/dist/cli/main.js`);
+    .replace("npx --no spillway", `${process.execPath} node_modules/spillway-cli/dist/cli/main.js`);
   const run = () =>
     execFileSync("bash", ["-ec", script], { cwd, encoding: "utf8", timeout: 80_000 });
   expect(run()).toBe(`${printed?.text}\n`);

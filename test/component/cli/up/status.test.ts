@@ -38,7 +38,9 @@ function runOf(uid = process.getuid?.() ?? 0, programs: RunRecord["programs"] = 
 test("a run is found by the record in its state folder", () => {
   const { folder, roots } = runOf();
   expect(findRun(folder, roots)?.runId).toBe("r");
-  expect(folderEndpoints(folder, { stateRoots: roots, ownCommand: "npx spillway" })).toEqual([]);
+  expect(folderEndpoints(folder, { stateRoots: roots, ownCommand: "npx --no spillway" })).toEqual(
+    [],
+  );
 });
 
 test("a run is still found after a name was written into its apps.yaml", () => {
@@ -73,9 +75,9 @@ test("a relief process that is still catching up is reported as not ready", asyn
 test("a run record that another user owns is ignored, so nothing is sent to its sockets", () => {
   const { folder, roots } = runOf((process.getuid?.() ?? 0) + 1);
   expect(findRun(folder, roots)).toBeUndefined();
-  expect(() => folderEndpoints(folder, { stateRoots: roots, ownCommand: "npx spillway" })).toThrow(
-    facts(`npx spillway up ${folder}`),
-  );
+  expect(() =>
+    folderEndpoints(folder, { stateRoots: roots, ownCommand: "npx --no spillway" }),
+  ).toThrow(facts(`npx --no spillway up ${folder}`));
 });
 
 test.each<[string, (state: string) => void]>([
