@@ -1,27 +1,33 @@
 /** `spillway init FOLDER`: creates a starter folder from this package's example. */
-import { cpSync, mkdirSync, readdirSync, realpathSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, realpathSync, writeFileSync } from "node:fs";
 import { createRequire, findPackageJSON } from "node:module";
 import { dirname, join, relative, resolve } from "node:path";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { errorMessage } from "../../runtime/error-message.ts";
 import type { CommandContext } from "./command-context.ts";
 import { reportingErrors, exitCode } from "../exit-code.ts";
 import { InputError } from "../input-error.ts";
 
+/** Each language has a folder in the example, with its programs. The manifests are shared. */
+const languages = ["typescript", "python"] as const;
+
+interface Starter {
+  readonly language: (typeof languages)[number];
+  readonly ownCommand: string;
+}
+
 export function initCommand(program: Command, { host, onDone }: CommandContext): void {
+  const language = new Option("--language <language>", "the language of the programs");
   program
     .command("init")
-    .description("Create a folder with a first Demand, a producer and two workers.")
-    .argument("<folder>", "the new folder. It may exist if it is empty")
-    .action(async (folder: string) => {
+    .description("Create a folder with a first Demand, a producer and a worker.")
+    .argument("<folder>", "the new folder. It may exist if it has only hidden files")
+    .addOption(language.choices(languages).default("typescript"))
+    .action(async (folder: string, options: Pick<Starter, "language">) => {
       const code = await reportingErrors(async () => {
-        const { ownCommand } = host;
-        const packageFolder = dirname(findPackageJSON(import.meta.url) ?? "");
-        writeFirstDemand(folder, { packageFolder, ownCommand });
-        const tutorial = relative(process.cwd(), join(packageFolder, "docs/tutorial.md"));
-        // Without "./", pip could take a path for the name of a package.
-        const client = `./${relative(process.cwd(), join(packageFolder, "clients/python"))}`;
-        process.stdout.write(nextSteps(folder, { ownCommand, tutorial, client }));
+        const starter = { ...options, ownCommand: host.ownCommand };
+        writeFirstDemand(folder, starter);
+        process.stdout.write(nextSteps(folder, starter));
         return exitCode.done;
       });
       onDone(code);
@@ -40,20 +46,24 @@ function isInside(outer: string, folder: string): boolean {
 }
 
 /** @throws {InputError} when the folder is not empty, or cannot be written. */
-function writeFirstDemand(
-  folder: string,
-  { packageFolder, ownCommand }: { readonly packageFolder: string; readonly ownCommand: string },
-): void {
+function writeFirstDemand(folder: string, { language, ownCommand }: Starter): void {
+  const packageFolder = dirname(findPackageJSON(import.meta.url) ?? "");
+  const example = join(packageFolder, "examples/welcome-mails");
   try {
     mkdirSync(folder, { recursive: true });
-    // A new repository counts as empty.
-    const [name] = readdirSync(folder).filter((it) => it !== ".git");
+    // A folder with only a new repository or a Python environment counts as empty.
+    const [name] = readdirSync(folder).filter((it) => !it.startsWith("."));
     if (name !== undefined) {
       const remedy = `Write another name, for example: ${ownCommand} init first-demand`;
       throw new InputError("REFUSED", [`${folder} is not empty: it has ${name}. ${remedy}`]);
     }
-    cpSync(join(packageFolder, "examples/welcome-mails"), folder, { recursive: true });
-    if (!isInside(packageFolder, folder)) writeFileSync(join(folder, "package.json"), packageFile);
+    cpSync(join(example, language), folder, { recursive: true });
+    for (const manifest of ["demand.yaml", "capability.yaml"]) {
+      cpSync(join(example, manifest), join(folder, manifest));
+    }
+    if (language === "typescript" && !isInside(packageFolder, folder)) {
+      writeFileSync(join(folder, "package.json"), packageFile);
+    }
   } catch (error) {
     if (error instanceof InputError) throw error;
     const problem = `${folder} cannot be written: ${errorMessage(error)}. Write the name of another folder.`;
@@ -61,32 +71,28 @@ function writeFirstDemand(
   }
 }
 
-function nextSteps(
-  folder: string,
-  { ownCommand, tutorial, client }: Readonly<Record<"ownCommand" | "tutorial" | "client", string>>,
-): string {
-  const from = createRequire(join(resolve(folder), "worker.ts"));
+function nextSteps(folder: string, { language, ownCommand }: Starter): string {
+  const missing = missingLibrary(folder, language);
   return [
-    `${folder} has a first Demand, with a producer and two workers.`,
-    ...(isInstalled("spillway", from)
+    `${folder} has a first Demand, with a producer and a worker.`,
+    ...(missing === undefined
       ? []
-      : ["worker.ts needs spillway: install it there with npm first."]),
-    "Install the Python client for producer.py, and start them:",
-    "",
-    `  python3 -m venv ${join(folder, ".venv")}`,
-    `  ${join(folder, ".venv/bin/pip")} install ${client}`,
-    `  ${ownCommand} up ${folder}`,
-    "",
-    `What each file does: ${tutorial}`,
+      : [`They need ${missing}. The tutorial says how to install it.`]),
+    `Start them: ${ownCommand} up ${folder}`,
     "",
   ].join("\n");
 }
 
-function isInstalled(name: string, from: NodeJS.Require): boolean {
+/** @returns what the programs lack. It gives no command, since no registry has the libraries yet. */
+function missingLibrary(folder: string, language: Starter["language"]): string | undefined {
+  if (language === "python") {
+    const environment = join(folder, ".venv");
+    return existsSync(environment) ? undefined : `spillway-client in ${environment}`;
+  }
   try {
-    from.resolve(name);
-    return true;
+    createRequire(join(resolve(folder), "worker.ts")).resolve("spillway");
+    return undefined;
   } catch {
-    return false;
+    return "the library spillway";
   }
 }

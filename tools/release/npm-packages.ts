@@ -80,8 +80,8 @@ async function stageLibrary(folder: string): Promise<object> {
 
 async function stageCommand(folder: string): Promise<object> {
   copy(folder, ["dist/{cli,sidecar}/main.js", "dist/{chunks,console,THIRD-PARTY-LICENSES}"]);
-  // `spillway init` copies the example, and points to the tutorial.
-  copy(folder, ["crds", "docs", "examples/welcome-mails/!(outbox.txt|__pycache__|.venv)"]);
+  // `spillway init` copies the example, and error messages name pages.
+  copy(folder, ["crds", "docs", "examples/welcome-mails"]);
   return {
     description:
       "The command of Spillway: run queues and sessions on one machine, and operate them",

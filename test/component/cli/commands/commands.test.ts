@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { parse } from "yaml";
@@ -93,11 +93,29 @@ describe("init", () => {
     const { code, stdout } = await run("init", folder);
     expect([code, stdout]).toEqual([0, expect.stringContaining(`spillway up ${folder}\n`)]);
     // The package cannot be found from there.
-    expect(stdout).toMatch(facts("worker.ts", "spillway", "install"));
+    expect(stdout).toMatch(facts("library spillway", "install"));
     expect(JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))).toMatchObject({
       type: "module",
     });
     expect((await run("contract", folder)).code).toBe(0);
+  });
+
+  test.for([
+    ["typescript", ["package.json", "producer.ts", "worker.ts"]],
+    ["python", ["producer.py", "worker.py"]],
+  ] as const)("writes no file of another language than %s", async ([language, programs]) => {
+    const folder = temporaryFolder();
+    await run("init", folder, "--language", language);
+    const manifests = ["apps.yaml", "capability.yaml", "demand.yaml"];
+    expect(readdirSync(folder).sort()).toEqual([...manifests, ...programs]);
+  });
+
+  test("names the Python client only if the folder has no environment", async () => {
+    const [bare, prepared] = [temporaryFolder(), temporaryFolder()];
+    mkdirSync(join(prepared, ".venv"));
+    expect((await run("init", bare, "--language", "python")).stdout).toContain("spillway-client");
+    const { code, stdout } = await run("init", prepared, "--language", "python");
+    expect([code, stdout]).toEqual([0, expect.not.stringContaining("spillway-client")]);
   });
 
   test("accepts an empty repository, and refuses a folder that has files", async () => {
@@ -116,7 +134,7 @@ describe("init", () => {
     const folder = mkdtempSync("tmp/init-");
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const { stdout } = await run("init", folder);
-    expect(stdout).not.toContain("npm");
+    expect(stdout).not.toContain("install");
     expect(existsSync(join(folder, "package.json"))).toBe(false);
   });
 });

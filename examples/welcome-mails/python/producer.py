@@ -1,0 +1,21 @@
+"""Asks for a welcome mail to each new user, then prints the results."""
+
+import spillway
+
+NEW_USERS = [
+    {"to": "ann@example.com", "name": "Ann"},
+    {"to": "bob@example.com", "name": "Bob"},
+    {"to": "cleo@example.com", "name": "Cleo"},
+]
+
+mails = spillway.Demand("welcome-mails", spillway.JsonContract("welcome-mail"))
+
+# Adding a mail does not wait for a worker: it returns a ticket.
+# Both replicas of this program add every mail. With the same key they get the same ticket.
+tickets = [mails.add(user, idempotency_key=user["to"]) for user in NEW_USERS]
+
+for ticket in tickets:
+    try:
+        print("sent:", ticket.result()["subject"])
+    except spillway.SpillwayError as error:
+        print("not sent:", error)

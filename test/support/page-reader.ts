@@ -1,0 +1,212 @@
+/**
+ * Follows a page as its reader does: each command and each edit in its order. What the page shows
+ * has to be what the reader sees.
+ */
+import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
+import { text as textOf } from "node:stream/consumers";
+import { expect, onTestFinished } from "vitest";
+import { type Block, blocksOf } from "../tidy/page-rules.ts";
+import { top } from "../tidy/tree.ts";
+import { eventually } from "./eventually.ts";
+import { temporaryFolder } from "./temporary-folder.ts";
+import { processesOf } from "./up-process.ts";
+
+/** Where a reader works. */
+export interface Terminal {
+  readonly folder: string;
+  /** Starts shell commands in the folder, in a process group of their own, which gets Ctrl-C. */
+  start(commands: string): ChildProcessWithoutNullStreams;
+}
+
+/** npm and pip install from a registry that may be slow. */
+const commandMs = 300_000;
+
+/** The environment of a terminal: without what npm and the tests add to it. */
+function terminalEnvironment(runtimeFolder: string): NodeJS.ProcessEnv {
+  const ours = /^(npm_(package|lifecycle|command|config_.*prefix)|VITEST|NODE_ENV|NODE_OPTIONS)/;
+  const kept = Object.entries(process.env).filter(([name]) => !ours.test(name));
+  const folders = (process.env["PATH"] ?? "")
+    .split(delimiter)
+    .filter((folder) => !folder.endsWith("node_modules/.bin"));
+  return {
+    ...Object.fromEntries(kept),
+    PATH: [dirname(process.execPath), ...folders].join(delimiter),
+    // Most of the packages are in npm's cache, since this repository uses them too.
+    npm_config_prefer_offline: "true",
+    npm_config_audit: "false",
+    XDG_RUNTIME_DIR: runtimeFolder,
+  };
+}
+
+/** @returns a terminal of this user in an empty folder. No program may outlive the test. */
+export function ownTerminal(): Terminal {
+  const [folder, runtimeFolder] = [temporaryFolder(), temporaryFolder()];
+  onTestFinished(async () => {
+    await eventually(() => processesOf(runtimeFolder).length === 0, { what: "the end of all" });
+  });
+  const options = { cwd: folder, env: terminalEnvironment(runtimeFolder), detached: true };
+  return { folder, start: (commands) => spawn("sh", ["-ec", commands], options) };
+}
+
+/** @returns the standard output of commands. They must succeed, and get no input. */
+export async function runIn(terminal: Terminal, commands: string): Promise<string> {
+  const child = terminal.start(commands);
+  child.stdin.end();
+  const timer = setTimeout(() => process.kill(-(child.pid ?? NaN), "SIGKILL"), commandMs);
+  const [stdout, stderr, [code]] = await Promise.all([
+    textOf(child.stdout),
+    textOf(child.stderr),
+    once(child, "close"),
+  ]).finally(() => clearTimeout(timer));
+  expect(code, `${commands}\n${stdout}${stderr}`).toBe(0);
+  return stdout;
+}
+
+/** What differs from one run to the next, and from one machine to the other. */
+const changing: readonly (readonly [pattern: RegExp, instead: string])[] = [
+  [/\bKg[\w-]{30,}/g, "TICKET"],
+  [/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "TIME"],
+  [/\bafter \d+ ms/g, "after N ms"],
+  [/\S+\/spillway-[^/\s]+\//g, "STATE/"],
+  [/\b(pid|sidecar) \d+/g, "$1 N"],
+  // Either producer may become the primary.
+  [/\b(primary|backup|queue of) producer-\d/g, "$1 producer"],
+  // Whichever worker is free takes the next mail.
+  [/\bworker-\d/g, "worker"],
+  [/ +/g, " "],
+];
+
+/** Lines as they are compared. Their order is not: two workers write at once. */
+function linesOf(text: string): string[] {
+  const plain = changing.reduce((rest, [pattern, by]) => rest.replaceAll(pattern, by), text);
+  return plain
+    .split("\n")
+    .map((line) => line.trim())
+    .filter((line) => line !== "")
+    .sort();
+}
+
+/** Who follows the page, with two terminals. */
+class Reader {
+  readonly #terminal: Terminal;
+  #up: ChildProcessWithoutNullStreams | undefined;
+  /** What `up` has printed since the last edit. */
+  #news = "";
+  #ticket = "";
+
+  constructor(terminal: Terminal) {
+    this.#terminal = terminal;
+  }
+
+  /** Types commands. @param shown what the page says that they print. */
+  async type(commands: string, shown: string | undefined): Promise<void> {
+    if (commands.startsWith("npx --no spillway up ")) {
+      await this.pressCtrlC();
+      this.#startUp(commands);
+      await this.see(shown ?? "ready");
+      return;
+    }
+    const command = commands.replaceAll("TICKET", this.#ticket);
+    // Asking again harms nobody, and the workers may need another moment.
+    const isQuestion = /^(cat|tail|npx --no spillway (status|explain)) /.test(command);
+    const look = async (): Promise<true> => {
+      const printed = await this.#print(command);
+      if (shown !== undefined) expect(linesOf(printed), command).toEqual(linesOf(shown));
+      return true;
+    };
+    await (isQuestion ? eventually(look, { what: command }) : look());
+  }
+
+  async #print(command: string): Promise<string> {
+    const stdout = await runIn(this.#terminal, command);
+    this.#ticket = /"ticket": "([\w-]+)"/.exec(stdout)?.[1] ?? this.#ticket;
+    return stdout;
+  }
+
+  #startUp(command: string): void {
+    this.#news = "";
+    this.#up = this.#terminal.start(command);
+    this.#up.once("close", () => (this.#up = undefined));
+    for (const stream of [this.#up.stdout, this.#up.stderr]) {
+      stream.setEncoding("utf8").on("data", (text: string) => (this.#news += text));
+    }
+  }
+
+  /** Waits until `up` has printed these lines. */
+  async see(shown: string): Promise<void> {
+    const seen = (): true => {
+      expect(linesOf(this.#news)).toEqual(expect.arrayContaining(linesOf(shown)));
+      return true;
+    };
+    await eventually(seen, { what: "what the page shows of up" });
+  }
+
+  /** Carries out a diff: after the name of a file, lines that stand there once. */
+  edit(diff: string): void {
+    this.#news = "";
+    for (const change of diff.split(/^--- /m).slice(1)) {
+      const [name = "", ...lines] = change.trimEnd().split("\n");
+      const side = (sign: string): string =>
+        lines
+          .flatMap((it) => (it[0] === " " || it[0] === sign ? [`${it.slice(1)}\n`] : []))
+          .join("");
+      const file = join(this.#terminal.folder, name);
+      const parts = readFileSync(file, "utf8").split(side("-"));
+      expect(parts, `${name} has these lines once:\n${side("-")}`).toHaveLength(2);
+      writeFileSync(file, parts.join(side("+")));
+    }
+  }
+
+  /** Ends `up`, if it runs. */
+  async pressCtrlC(): Promise<void> {
+    const up = this.#up;
+    if (up?.pid === undefined) return;
+    const ended = once(up, "close");
+    process.kill(-up.pid, "SIGINT");
+    await ended;
+    expect(this.#news).toContain("stopped");
+  }
+}
+
+/** The file that a block of a page is, by the words before it: "`words.ts`:". */
+function nameOf(page: string, { line }: { readonly line: number }): string | undefined {
+  const before = page
+    .split("\n")
+    .slice(0, line - 1)
+    .findLast((text) => text !== "");
+  return /`([\w/-]+\.(?:proto|ts))`[^`]*:$/.exec(before ?? "")?.[1];
+}
+
+function isInstallStep({ text }: Block): boolean {
+  return text.includes("$RELEASE/");
+}
+
+/** @returns the commands of a page that install Spillway from the folder `$RELEASE`. */
+export function installStep(path: string): string {
+  const steps = blocksOf(readFileSync(join(top, path), "utf8")).filter(isInstallStep);
+  expect(steps, `${path} installs in one block`).toHaveLength(1);
+  return steps[0]?.text ?? "";
+}
+
+/** Follows a page, except for its `installStep`: the terminal's folder must be prepared. */
+export async function followPage(path: string, terminal: Terminal): Promise<void> {
+  const reader = new Reader(terminal);
+  onTestFinished(() => reader.pressCtrlC());
+  const page = readFileSync(join(top, path), "utf8");
+  const blocks = blocksOf(page).filter((block) => !isInstallStep(block));
+  for (const [index, block] of blocks.entries()) {
+    const { language, text } = block;
+    const name = nameOf(page, block);
+    if (name !== undefined) writeFileSync(join(terminal.folder, name), text);
+    const next = blocks[index + 1];
+    const shown = next?.language === "text" ? next.text : undefined;
+    if (language === "sh") await reader.type(text, shown);
+    if (language !== "diff") continue;
+    reader.edit(text);
+    if (shown !== undefined) await reader.see(shown);
+  }
+  await reader.pressCtrlC();
+}
