@@ -172,12 +172,12 @@ class Reader {
 }
 
 /** The file that a block of a page is, by the words before it: "`words.ts`:". */
-function nameOf(page: string, { line }: { readonly line: number }): string | undefined {
+export function nameOf(page: string, { line }: { readonly line: number }): string | undefined {
   const before = page
     .split("\n")
     .slice(0, line - 1)
     .findLast((text) => text !== "");
-  return /`([\w/-]+\.(?:proto|ts))`[^`]*:$/.exec(before ?? "")?.[1];
+  return /`([\w/-]+\.(?:proto|ts|yaml))`[^`]*:$/.exec(before ?? "")?.[1];
 }
 
 function isInstallStep({ text }: Block): boolean {

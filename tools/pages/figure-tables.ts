@@ -104,7 +104,34 @@ function workBesideRivals(): string {
   );
 }
 
+function besideBullMqAndRedis(): string {
+  const jobs = (name: string): string[] =>
+    [replicated, "bullmq"].map((system) => cell(`replicated, ${name}`, system, "work"));
+  const calls = (name: string): string[] => [cell(name, sdk), cell(name, "redis-server")];
+  return table(
+    ["", "Spillway", "BullMQ or Redis"],
+    [
+      ["jobs with their results, 64 in flight", ...jobs("64 in flight")],
+      ["jobs with their results, one at a time", ...jobs("1 in flight")],
+      ["CPU time at 50 jobs a second", ...jobs("50 a second, CPU")],
+      ["reads of cached sessions, 64 in flight", ...calls("reads, 64 in flight")],
+      ["writes of sessions, 64 in flight", ...calls("writes, 64 in flight")],
+      [
+        "Express, 1 request in 20 writes",
+        cell(express, "spillway"),
+        cell(express, "connect-redis"),
+      ],
+      [
+        "idle memory, for four pods with shared sessions",
+        cell("anonymous, idle in the example", "smallest set-up", "pods"),
+        cell("idle server, anonymous", "redis-server", "idle"),
+      ],
+    ],
+  );
+}
+
 const tables: Readonly<Record<string, () => string>> = {
+  "beside BullMQ and Redis": besideBullMqAndRedis,
   "sessions beside Redis": besideRedis,
   "CPU of shared sessions": cpuOfSessions,
   "idle processes": idleProcesses,

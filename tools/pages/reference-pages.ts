@@ -232,6 +232,7 @@ ${sections.join("\n")}`;
 /** @returns path → text of every page that is made from the source. */
 export async function referencePages(): Promise<Record<string, string>> {
   return {
+    "README.md": pageWithFigures("README.md"),
     "docs/apps.md": appsPage(made),
     "docs/compare.md": pageWithFigures("docs/compare.md"),
     "docs/errors.md": errorsPage(),

@@ -1,5 +1,5 @@
 /**
- * README's quick start in a cluster, word by word: `helm install`, a label on a namespace, `kubectl
+ * The quick start in docs/install.md, word by word: `helm install`, a label on a namespace, `kubectl
  * apply`, a port forward, an upload; and what kubectl and `spillway` say at each step. Then workers
  * are killed, somebody signs in, and the chart is uninstalled. The tests are one story, in order.
  */
