@@ -96,7 +96,7 @@ export const conditionReasons = {
     "The operator may not read or scale the target. Give it the verbs get and patch on the target's subresource `scale`. It never scales anything in kube-system or in its own namespace.",
   MulticastHeard: "Every sidecar that measured it hears every other sidecar it knows.",
   MulticastSameNode:
-    "Sidecars hear only those on the same node. This is normal in most pod networks. They learn about the others from the operator. To use multicast between nodes, see docs/multicast.md.",
+    "Sidecars hear only those on the same node. This is normal in most pod networks. They learn about the others from the operator. To use multicast between nodes, see docs/install.md#multicast.",
   MulticastPartial:
     "Sidecars hear some of the sidecars they know. They learn about the others from the operator. If it stays like this, look at the network.",
   MulticastSilent:

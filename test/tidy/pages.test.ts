@@ -7,6 +7,7 @@ import { parse } from "yaml";
 import {
   blocksOf,
   commandFindings,
+  indexFindings,
   type Known,
   limitFindings,
   limitRows,
@@ -112,6 +113,10 @@ describe("documentation pages", () => {
     expect(asLines(mapFindings(read("ARCHITECTURE.md") ?? "", names))).toEqual([]);
   });
 
+  test("are all in the index", () => {
+    expect(asLines(indexFindings(read("docs/README.md") ?? "", paths))).toEqual([]);
+  });
+
   test("name the place in the source that defines each limit", () => {
     const page = { path: "docs/limits.md", text: read("docs/limits.md") ?? "" };
     expect(limitRows(page.text).length).toBeGreaterThan(20);
@@ -203,6 +208,13 @@ describe("the checks of documentation pages", () => {
     expect(mapFindings(page(row), [])).toHaveLength(1);
     expect(mapFindings(page(""), ["sidecar/work"])).toHaveLength(1);
     expect(mapFindings(page("| `sidecar/work` | |"), ["sidecar/work"])).toHaveLength(1);
+  });
+
+  test("detect a page or a folder of pages that the index lacks", () => {
+    const present = ["docs/README.md", "docs/a.md", "docs/why/b.md", "docs/images/c.png", "d.md"];
+    expect(indexFindings("[a](a.md#top), [why](why)", present)).toEqual([]);
+    expect(indexFindings("a.md, [why](why/b.md)", present)).toHaveLength(1);
+    expect(indexFindings("[a](a.md)", present)).toHaveLength(1);
   });
 
   test("detect a limit whose constant does not exist", () => {

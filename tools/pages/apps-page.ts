@@ -57,7 +57,7 @@ The program runs in the folder of \`apps.yaml\`, with these variables and no oth
 | \`PATH\` | that of \`spillway up\`, with the folder of its Node in front |
 | \`HOME\` | that of \`spillway up\` |
 | \`SPILLWAY_SOCKET\` | path of the sidecar's socket, for [HTTP](http-api.md) and the SDK |
-| \`SPILLWAY_REDIS_URL\`, \`SPILLWAY_REDIS_SOCKET\` | address and socket of the replica's [Redis listener](redis.md); only if a SessionTier with \`redis\` selects it |
+| \`SPILLWAY_REDIS_URL\`, \`SPILLWAY_REDIS_SOCKET\` | address and socket of the replica's [Redis listener](redis.md#settings); only if a SessionTier with \`redis\` selects it |
 | \`PORT\` | where the program has to listen, at 127.0.0.1; only with \`port\` |
 | those of \`env\` | as they are written there |
 

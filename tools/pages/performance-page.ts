@@ -74,7 +74,7 @@ Each benchmark describes its method in its folder in \`test/bench\`.
 In [Work](#work) and [Sessions](#sessions), the rows **SDK**, **Python** and **HTTP** are what a program in a pod gets: it calls a real sidecar
 through its socket. The rows **embedded** are the engine alone, called inside its own process. A program with a sidecar does not reach
 them. **CPU** is the time of all processes of a system together: programs, and sidecars or servers.
-[profiles.md](profiles.md) says where that time goes.
+[The profiles](decisions/performance.md) say where that time goes.
 
 ![Each goal, as a share of its target](images/performance.svg)
 

@@ -15,7 +15,6 @@ import { top } from "../../test/tidy/tree.ts";
 import { appsPage } from "./apps-page.ts";
 import { pageWithFigures } from "./figure-tables.ts";
 import { httpApiPage } from "./http-api-page.ts";
-import { nodeFilePage } from "./node-file-page.ts";
 import { table } from "./page-table.ts";
 import { performancePage, performancePicture } from "./performance-page.ts";
 import { terminalPicture } from "./terminal-picture.ts";
@@ -240,7 +239,6 @@ export async function referencePages(): Promise<Record<string, string>> {
     "docs/images/performance.svg": performancePicture(),
     "docs/images/terminal.svg": terminalPicture(),
     "docs/metrics.md": await metricsPage(),
-    "docs/node-file.md": nodeFilePage(made),
     "docs/performance.md": performancePage(made),
     "docs/refused-manifests.md": refusedManifestsPage(made),
     "docs/resources.md": resourcesPage(made),

@@ -170,7 +170,7 @@ export function resourcesPage(made: string): string {
 
 These are the fields of a Demand, a Capability and a SessionTier. You can use the same manifests in a cluster and with
 \`spillway up\` on one machine. Both check them by the same rules: [refused-manifests.md](refused-manifests.md) has examples of
-errors.
+errors. [The file of a node](#the-file-of-a-node) is at the end.
 
 The API group is \`spillway.dev/v1alpha1\`. \`kubectl get spillway\` lists all three kinds. The chart installs their definitions. You can
 also install them alone: \`kubectl apply --server-side -f crds/\`.
@@ -184,6 +184,12 @@ the generation of the spec that it describes (\`observedGeneration\`). These are
 ${table(["type", "`True` means"], words(conditionTypes))}
 
 ${table(["reason", "meaning and what to do"], words(conditionReasons))}
+
+## The file of a node
+
+\`spillway run\` reads this file. [Without Kubernetes](without-kubernetes.md) has examples. Paths are relative to the file.
+
+${table(fieldHead, fieldRows(schemas.node.document, "", "").slice(1))}
 `;
 }
 

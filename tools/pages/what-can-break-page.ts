@@ -38,7 +38,7 @@ spillway check
 the pods and the next step. On one machine, use \`spillway status FOLDER\`.
 
 If one item does not move, \`spillway explain -n NAMESPACE TICKET\` says why. You can ignore \`MulticastReachable=False\`: see
-[multicast.md](multicast.md). [faults.md](faults.md) says what happens to work while pods, nodes or the API server fail.
+[multicast](install.md#multicast). [faults.md](faults.md) says what happens to work while pods, nodes or the API server fail.
 
 ${groups.join("\n")}`;
 }

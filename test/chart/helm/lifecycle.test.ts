@@ -230,8 +230,8 @@ describe("an uninstall", () => {
     );
   });
 
-  test("leaves nothing after the commands in docs/uninstall.md, which all succeed", async () => {
-    for (const command of commandsUnder("docs/uninstall.md", "4. Remove the rest")) {
+  test("leaves nothing after the commands in docs/install.md, which all succeed", async () => {
+    for (const command of commandsUnder("docs/install.md", "4. Remove the rest")) {
       const [program, ...args] = command.split(" ");
       expect(program).toBe("kubectl");
       await cluster.admin.kubectl(args);

@@ -20,7 +20,9 @@ export function commandsUnder(page: string, heading: string): string[] {
 /** Texts of the blocks of that language under a heading. @throws {Error} when there are none. */
 export function blocksUnder(page: string, heading: string, language: string): string[] {
   const text = readFileSync(join(top, page), "utf8");
-  const part = text.split(`\n## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
+  const level = text.includes(`\n## ${heading}\n`) ? "##" : "###";
+  const next = new RegExp(`\n#{2,${level.length}} `);
+  const part = text.split(`\n${level} ${heading}\n`)[1]?.split(next)[0] ?? "";
   const blocks = blocksOf(part).filter((it) => it.language === language);
   if (blocks.length === 0) throw new Error(`${page} has no ${language} under "${heading}"`);
   return blocks.map((it) => it.text);
