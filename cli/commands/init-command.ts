@@ -36,8 +36,8 @@ export function initCommand(program: Command, { host, onDone }: CommandContext):
 
 /**
  * Node treats .ts files as modules only if the nearest package.json says so. This file is not
- * written inside this package (`npx --no spillway` in a checkout): the package's own file applies there,
- * and a second one would prevent programs from resolving "spillway".
+ * written inside a checkout of this package: the package's own file applies there, and a second one
+ * would prevent programs from resolving "spillway".
  */
 const packageFile = `${JSON.stringify({ private: true, type: "module" }, undefined, 2)}\n`;
 
@@ -83,7 +83,7 @@ function nextSteps(folder: string, { language, ownCommand }: Starter): string {
   ].join("\n");
 }
 
-/** @returns what the programs lack. It gives no command, since no registry has the libraries yet. */
+/** @returns what the programs lack. It names no command, since no registry has the libraries. */
 function missingLibrary(folder: string, language: Starter["language"]): string | undefined {
   if (language === "python") {
     const environment = join(folder, ".venv");

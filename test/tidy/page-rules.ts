@@ -216,11 +216,13 @@ export function indexFindings(text: string, paths: readonly string[]): Finding[]
   const linked = new Set([...text.matchAll(/\]\(([^)#/]+)/g)].map((match) => match[1]));
   const pages = paths.filter((path) => /^docs\/.*\.md$/.test(path) && path !== "docs/README.md");
   const entries = new Set(pages.map((path) => path.split("/")[1]));
-  return [...entries.difference(linked)].map((entry) => ({
-    path: "docs/README.md",
-    message: `index: ${entry} is missing`,
-    remedy: "link to it as a tutorial, a how-to guide, a reference or an explanation",
-  }));
+  return [...entries]
+    .filter((entry) => !linked.has(entry))
+    .map((entry) => ({
+      path: "docs/README.md",
+      message: `index: ${entry} is missing`,
+      remedy: "link to it as a tutorial, a how-to guide, a reference or an explanation",
+    }));
 }
 
 /** A row of a table follows the table's header or another row: a blank line would end the table. */

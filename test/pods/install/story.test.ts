@@ -1,5 +1,5 @@
 /**
- * The quick start in docs/install.md, word by word: `helm install`, a label on a namespace, `kubectl
+ * docs/install.md's quick start, word by word: `helm install`, a label on a namespace, `kubectl
  * apply`, a port forward, an upload; and what kubectl and `spillway` say at each step. Then workers
  * are killed, somebody signs in, and the chart is uninstalled. The tests are one story, in order.
  */

@@ -49,7 +49,7 @@ ENTRYPOINT ["python3", "-m", "gunicorn", "--bind", ":8000", \\
   "django.core.wsgi:get_wsgi_application()"]
 `;
 
-/** The user's own folder. It is in the repository, so that `npx --no spillway` finds the program. */
+/** The user's own folder. It is in the repository, so that npx finds the program. */
 let folder = "";
 
 function buildShop(tag: string): void {
