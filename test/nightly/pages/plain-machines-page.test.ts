@@ -34,7 +34,7 @@ class Hosts {
     const bin = join(installed, "node_modules/.bin");
     mkdirSync(bin, { recursive: true });
     chmodSync(join(installed, "node_modules/spillway-cli/dist/cli/main.js"), 0o755);
-    symlinkSync("../spillway/dist/cli/main.js", join(bin, "spillway"));
+    symlinkSync("../spillway-cli/dist/cli/main.js", join(bin, "spillway"));
     const scp = `#!/bin/bash\nto="\${!#}"; cp "\${@:1:$#-1}" "${this.#root}/\${to/://}"\n`;
     writeFileSync(join(this.#root, "scp"), scp, { mode: 0o755 });
     for (const name of names) {
