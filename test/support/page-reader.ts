@@ -2,17 +2,15 @@
  * Follows a page as its reader does: each command and each edit in its order. What the page shows
  * has to be what the reader sees.
  */
-import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import type { ChildProcessWithoutNullStreams } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { delimiter, dirname, join } from "node:path";
+import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
 import { expect, onTestFinished } from "vitest";
 import { type Block, blocksOf } from "../tidy/page-rules.ts";
 import { top } from "../tidy/tree.ts";
 import { eventually } from "./eventually.ts";
-import { temporaryFolder } from "./temporary-folder.ts";
-import { processesOf } from "./up-process.ts";
 
 /** Where a reader works. */
 export interface Terminal {
@@ -23,33 +21,6 @@ export interface Terminal {
 
 /** npm and pip install from a registry that may be slow. */
 const commandMs = 300_000;
-
-/** The environment of a terminal: without what npm and the tests add to it. */
-function terminalEnvironment(runtimeFolder: string): NodeJS.ProcessEnv {
-  const ours = /^(npm_(package|lifecycle|command|config_.*prefix)|VITEST|NODE_ENV|NODE_OPTIONS)/;
-  const kept = Object.entries(process.env).filter(([name]) => !ours.test(name));
-  const folders = (process.env["PATH"] ?? "")
-    .split(delimiter)
-    .filter((folder) => !folder.endsWith("node_modules/.bin"));
-  return {
-    ...Object.fromEntries(kept),
-    PATH: [dirname(process.execPath), ...folders].join(delimiter),
-    // Most of the packages are in npm's cache, since this repository uses them too.
-    npm_config_prefer_offline: "true",
-    npm_config_audit: "false",
-    XDG_RUNTIME_DIR: runtimeFolder,
-  };
-}
-
-/** @returns a terminal of this user in an empty folder. No program may outlive the test. */
-export function ownTerminal(): Terminal {
-  const [folder, runtimeFolder] = [temporaryFolder(), temporaryFolder()];
-  onTestFinished(async () => {
-    await eventually(() => processesOf(runtimeFolder).length === 0, { what: "the end of all" });
-  });
-  const options = { cwd: folder, env: terminalEnvironment(runtimeFolder), detached: true };
-  return { folder, start: (commands) => spawn("sh", ["-ec", commands], options) };
-}
 
 /** @returns the standard output of commands. They must succeed, and get no input. */
 export async function runIn(terminal: Terminal, commands: string): Promise<string> {
@@ -177,7 +148,7 @@ export function nameOf(page: string, { line }: { readonly line: number }): strin
     .split("\n")
     .slice(0, line - 1)
     .findLast((text) => text !== "");
-  return /`([\w/-]+\.(?:proto|ts|yaml))`[^`]*:$/.exec(before ?? "")?.[1];
+  return /`([\w/.-]+\.(?:proto|py|ts|yaml))`[^`]*:$/.exec(before ?? "")?.[1];
 }
 
 function isInstallStep({ text }: Block): boolean {
@@ -199,7 +170,7 @@ export async function followPage(path: string, terminal: Terminal): Promise<void
   const blocks = blocksOf(page).filter((block) => !isInstallStep(block));
   for (const [index, block] of blocks.entries()) {
     const { language, text } = block;
-    const name = nameOf(page, block);
+    const name = ["diff", "sh", "text"].includes(language) ? undefined : nameOf(page, block);
     if (name !== undefined) writeFileSync(join(terminal.folder, name), text);
     const next = blocks[index + 1];
     const shown = next?.language === "text" ? next.text : undefined;

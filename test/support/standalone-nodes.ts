@@ -25,6 +25,8 @@ export interface NodeProcess {
 export class StandaloneNodes {
   readonly folder = temporaryFolder();
   readonly ports = new Map<string, number>();
+  /** The Node that `start` uses. */
+  runtime = process.execPath;
   readonly #running = new Map<string, NodeProcess>();
 
   /** Makes the certificates and files of relief nodes, and the service certificate `web`. */
@@ -68,7 +70,11 @@ export class StandaloneNodes {
 
   /** Runs Node in the folder until the test ends. */
   spawn(...args: string[]): NodeProcess {
-    const child = spawn(process.execPath, args, { cwd: this.folder });
+    return this.#spawn(process.execPath, args);
+  }
+
+  #spawn(runtime: string, args: readonly string[]): NodeProcess {
+    const child = spawn(runtime, args, { cwd: this.folder });
     const exited = once(child, "close").then(([code]) => code as number | null);
     let output = "";
     for (const stream of [child.stdout, child.stderr]) stream.on("data", (it) => (output += it));
@@ -89,7 +95,9 @@ export class StandaloneNodes {
 
   /** @param program The arguments before the node's file. */
   async start(names: readonly string[], program = [command, "run"]): Promise<void> {
-    for (const name of names) this.#running.set(name, this.spawn(...program, `${name}.yaml`));
+    for (const name of names) {
+      this.#running.set(name, this.#spawn(this.runtime, [...program, `${name}.yaml`]));
+    }
     for (const name of names) await waitForOutput(this.node(name), '"started"');
   }
 

@@ -1,0 +1,142 @@
+/**
+ * The files of a dry run are all that a user needs. The user is not root, has an empty folder, and
+ * cannot see the checkout.
+ */
+import { execFileSync } from "node:child_process";
+import { chmodSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import manifest from "../../../package.json" with { type: "json" };
+import { libraryNodeVersion } from "../../../runtime/process/node-version.ts";
+import { releaseFiles } from "../../../tools/release/parts.ts";
+import { followPage, installStep, runIn, type Terminal } from "../../support/page-reader.ts";
+import { isRoot, skipUnless } from "../../support/skip-unless.ts";
+import { StandaloneNodes } from "../../support/standalone-nodes.ts";
+import { makeUsersHome, usersTerminal } from "../../support/users-terminal.ts";
+import { top } from "../../tidy/tree.ts";
+
+const timeout = 600_000;
+const library = `$RELEASE/${releaseFiles.spillway}`;
+const entries = Object.keys(manifest.exports).map((path) => join("spillway", path));
+
+/** It needs no sidecar. Its argument is the port of a relief node. */
+const libraryProgram = `
+import { StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
+import { Capability, CML, Demand, SessionCacheManager } from "spillway";
+for (const entry of ${JSON.stringify(entries)}) await import(entry);
+
+CML.Config.setNoCAMode();
+const contract = { request: Text, response: Text };
+const worker = new Capability(contract, ({ value }) => ({ value: value.toUpperCase() }));
+const demand = new Demand(contract);
+demand.announce();
+const { result } = await demand.addWorkItem({ value: "hello" }).outcome;
+await Promise.all([worker.close(), demand.close()]);
+
+const tls = { server_cert: "web.pem", server_key: "web.key" };
+const relay = { auth_path: "logins", address: "127.0.0.1", port: Number(process.argv[2]), tls };
+const sessions = new SessionCacheManager({ table: "./table", create: true, waitMs: 60_000 }, relay);
+await sessions.set("ann", "signed in");
+console.log(process.versions.node, result.value, String(await sessions.get("ann")));
+await sessions.close();`;
+
+const reliefProgram = `
+const { SessionPressureRelief } = require("spillway/relief");
+new SessionPressureRelief(process.argv[2]).run();`;
+
+skipUnless(isRoot(), "needs root, to become another user")("the files of a dry run", () => {
+  const machine = mkdtempSync(join(tmpdir(), "sw-release-"));
+  const [release, home] = [join(machine, "release"), join(machine, "home")];
+  const terminal = (): Terminal => usersTerminal(home, { RELEASE: release });
+
+  beforeAll(() => {
+    chmodSync(machine, 0o755);
+    execFileSync("npm", ["run", "release", "--", "--dry-run", "--out", release], { cwd: top });
+    makeUsersHome(home);
+  }, timeout);
+
+  afterAll(() => rmSync(machine, { recursive: true }));
+
+  test("are read by a user who is not root and has no checkout, and match their checksums", async () => {
+    const user = terminal();
+    expect(await runIn(user, `id -u; ls -A ${top} 2>/dev/null || true`)).toBe("65534\n");
+    const checked = await runIn(user, `cd $RELEASE && sha256sum --check ${releaseFiles.checksums}`);
+    expect(checked.match(/: OK$/gm)).toHaveLength(Object.keys(releaseFiles).length - 1);
+  });
+
+  test("install the library with at most 40 packages and 40 MB", { timeout }, async () => {
+    const user = terminal();
+    await runIn(user, `npm install ${library}`);
+    const packages = (await runIn(user, "npm ls --all --parseable")).match(/node_modules.*/g);
+    const megabytes = Number.parseInt(await runIn(user, "du -sB1 node_modules"), 10) / 1e6;
+    process.stdout.write(`the library: ${packages?.length} packages, ${megabytes.toFixed(1)} MB\n`);
+    expect(packages?.length).toBeLessThanOrEqual(40);
+    expect(megabytes).toBeLessThanOrEqual(40);
+  });
+
+  test("have types that compile without skipLibCheck", { timeout }, async () => {
+    const user = terminal();
+    const peers = "@types/node@24 @types/express-session @fastify/session fastify @fastify/cookie";
+    await runIn(user, `npm install ${library} typescript@5 ${peers}`);
+    const imports = entries.map((entry, index) => `export * as entry${index} from "${entry}";`);
+    writeFileSync(join(user.folder, "all.mts"), imports.join("\n"));
+    await runIn(user, "npx --no -- tsc --noEmit --strict --module nodenext all.mts");
+  });
+
+  test.for(["docs/tutorial-typescript.md", "docs/tutorial-python.md", "docs/sdk.md"])(
+    "let the user follow %s",
+    { timeout },
+    async (path) => {
+      const user = terminal();
+      await runIn(user, installStep(path));
+      await followPage(path, user);
+    },
+  );
+
+  test.for(["24", "22"])(
+    "let the user follow docs/testing.md on Node %s",
+    { timeout },
+    async (major) => {
+      const user = terminal();
+      await runIn(user, `npm install ${library} vitest@${manifest.devDependencies.vitest}`);
+      await runIn(user, `npm pkg set type=module; ${installNode(major)}`);
+      await runIn(user, `python3 -m venv .venv; pip install pytest $RELEASE/${releaseFiles.wheel}`);
+      expect(await runIn(user, "node --version")).toMatch(`v${major}.`);
+      await followPage("docs/testing.md", user);
+    },
+  );
+
+  test("run jobs, sessions and relief nodes on the library's oldest Node", {
+    timeout,
+  }, async () => {
+    const user = terminal();
+    await runIn(user, `npm install ${library} express-session; ${installNode(libraryNodeVersion)}`);
+    const nodes = await StandaloneNodes.create();
+    rmSync(nodes.path("node_modules"), { recursive: true });
+    symlinkSync(join(user.folder, "node_modules"), nodes.path("node_modules"));
+    nodes.runtime = join(user.folder, "node_modules/.bin/node");
+    writeFileSync(nodes.path("relief.cjs"), reliefProgram);
+    await nodes.startRing(["relief.cjs"]);
+
+    writeFileSync(join(user.folder, "program.mjs"), libraryProgram);
+    for (const name of ["web.pem", "web.key"]) {
+      writeFileSync(join(user.folder, name), readFileSync(nodes.path(name)));
+    }
+    expect(await runIn(user, `node program.mjs ${nodes.ports.get("r1")}`)).toMatch(
+      new RegExp(`^${libraryNodeVersion}.\\d+ HELLO signed in$`, "m"),
+    );
+  });
+});
+
+/** The package `node` would fetch this one in a script, which npm may refuse to run. */
+function installNode(version: string): string {
+  return `npm install node-linux-${process.arch}@${version}`;
+}
+
+test("docs/sdk.md installs the generator that fits our protobuf", () => {
+  const generator = "@bufbuild/protoc-gen-es";
+  expect(readFileSync(join(top, "docs/sdk.md"), "utf8")).toContain(
+    `${generator}@${manifest.devDependencies[generator]}\n`,
+  );
+});
