@@ -26,6 +26,8 @@ export type WarningCode =
   | "RESULT_LOST"
   /** There is no space for a session table of the requested size. The existing one is used. */
   | "VOLUME_TOO_SMALL"
+  /** The sidecar's table has a layout that this SDK does not know, so each read is a call. */
+  | "OTHER_LAYOUT"
   /** A session was written with a longer lifetime than its table allows. */
   | "SESSION_ENDS_EARLY"
   /** A listener with `scope: "tier"` gets no events, because pods do not share these sessions. */

@@ -52,6 +52,8 @@ export interface TierView {
   readonly table?: string;
   /** Replaces `table` in a shared tier. The table is then a cache, which programs only read. */
   readonly sharedTable?: string;
+  /** The version of the table's file format. */
+  readonly tableLayout?: number;
   readonly entries: number;
   /** The guaranteed capacity, in entries. */
   readonly capacity: number;

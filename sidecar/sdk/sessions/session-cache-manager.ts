@@ -12,6 +12,7 @@ import type { SearchOptions, SearchResults } from "../../sessions/search/search-
 import type {
   ListedSession,
   RevokedSessions,
+  SessionsPage,
   SessionsToRevoke,
 } from "../../sessions/session-values.ts";
 import { type TestMode, thisProgram } from "../program.ts";
@@ -24,7 +25,7 @@ import type {
   SessionWrite,
 } from "./managed-sessions.ts";
 import { RelayNode, type RelayOptions } from "./relay-node.ts";
-import { checkPlatform, sessionError } from "./session-errors.ts";
+import { checkPlatform, isOtherLayoutError, sessionError } from "./session-errors.ts";
 import {
   eventOfRemoval,
   Listeners,
@@ -52,6 +53,7 @@ import { SharedSessions } from "./shared-sessions.ts";
 import { findTier, pollTier } from "./sidecar-tier.ts";
 import { TableSessions } from "./table-sessions.ts";
 import { TierEvents, type TierSessionEvent, type TierSessionListener } from "./tier-events.ts";
+import { unmappedTable } from "./unmapped-table.ts";
 
 export type { SessionEntry, SessionVersion };
 
@@ -61,6 +63,10 @@ const listPageSize = 1_000;
 const maxUpdateAttempts = 100;
 /** The pause before a tier is opened again for the sake of its listeners. */
 const reopenMs = 1_000;
+
+const otherLayoutMessage =
+  "sessions: the sidecar's table has the layout of another version of Spillway, so every read " +
+  "goes through the sidecar, which is slower. Install the sidecar's version in this program";
 
 type OnArguments =
   | [event: SessionEvent, listener: SessionListener, options?: undefined]
@@ -83,6 +89,8 @@ export class SessionCacheManager {
   readonly #events = new Listeners<SessionEvent, SessionSubject>();
   readonly #tierEvents = new TierEvents();
   readonly #closing = new AbortController();
+  /** Aborting it gives up the sessions that are open now. */
+  #replaced = new AbortController();
   #sessions: ManagedSessions | undefined;
   /** Why the last opening failed. */
   #failure: unknown;
@@ -119,7 +127,7 @@ export class SessionCacheManager {
    *   an allocation. @default false
    * @returns undefined if there is no such session, or `busy` if you should try again or use `get`.
    *   It is also `busy` before `ready`, and if pods share their sessions and this pod has no valid
-   *   cache entry.
+   *   cache entry. It is always `busy` after the warning `OTHER_LAYOUT`.
    * @throws {SdkError} also `CLOSED`, or the error with which opening the table failed.
    */
   getLocal(
@@ -136,7 +144,7 @@ export class SessionCacheManager {
 
   /** Reads a session with its version, for `compareAndSet`. */
   async getEntry(id: string): Promise<SessionEntry | undefined> {
-    return (await this.#opened()).get(id);
+    return this.#call((sessions) => sessions.get(id));
   }
 
   /** Writes a session. An existing one with the same id is replaced. */
@@ -188,7 +196,6 @@ export class SessionCacheManager {
     options: SetOptions = {},
   ): Promise<Buffer | undefined> {
     checkSetOptions(options);
-    const sessions = await this.#opened();
     for (let tries = 0; tries < maxUpdateAttempts; tries += 1) {
       let result: Buffer | undefined;
       const next = (found: Buffer | undefined): Buffer | undefined => {
@@ -198,7 +205,7 @@ export class SessionCacheManager {
         result = Buffer.from(encodeValue(value));
         return result;
       };
-      const written = await sessions.change(id, next, options);
+      const written = await this.#call((sessions) => sessions.change(id, next, options));
       if (written === conflict) continue;
       if (written?.isNew === true) this.#events.emit("arrive", { id });
       return result;
@@ -215,12 +222,12 @@ export class SessionCacheManager {
    */
   async touch(id: string, options: Pick<SetOptions, "ttlMs"> = {}): Promise<boolean> {
     checkSetOptions(options);
-    return (await this.#opened()).touch(id, options.ttlMs);
+    return this.#call((sessions) => sessions.touch(id, options.ttlMs));
   }
 
   /** Deletes a session and overwrites its bytes. @returns whether it existed. */
   async delete(id: string): Promise<boolean> {
-    return (await this.#opened()).delete(id);
+    return this.#call((sessions) => sessions.delete(id));
   }
 
   /**
@@ -229,11 +236,11 @@ export class SessionCacheManager {
    */
   async list(options: ListOptions): Promise<ListedSession[]> {
     const { tag, values: withValues } = checkListOptions(options);
-    const sessions = await this.#opened();
     const found: ListedSession[] = [];
     let cursor: string | undefined;
     do {
-      const page = await sessions.list({ tag, withValues, cursor, limit: listPageSize });
+      const which = { tag, withValues, cursor, limit: listPageSize };
+      const page: SessionsPage = await this.#call((sessions) => sessions.list(which));
       found.push(...page.sessions);
       cursor = page.next;
       // A large table is scanned in pages. Yield to the event loop between them.
@@ -261,7 +268,7 @@ export class SessionCacheManager {
    */
   async revoke(sessions: SessionsToRevoke): Promise<RevokedSessions> {
     const which = checkRevokeSelector(sessions);
-    const revoked = await (await this.#opened()).revoke(which);
+    const revoked = await this.#call((sessions) => sessions.revoke(which));
     if ("tag" in which) this.#events.emit("revoke", which);
     return revoked;
   }
@@ -335,6 +342,18 @@ export class SessionCacheManager {
     return this.#opening;
   }
 
+  /** If the sidecar has restarted with a table of another layout, the call is made through it. */
+  async #call<T>(act: (sessions: ManagedSessions) => Promise<T>): Promise<T> {
+    const opening = this.#opened();
+    try {
+      return await act(await opening);
+    } catch (error) {
+      if (!isOtherLayoutError(error) || "table" in this.#options.location) throw error;
+      if (this.#opening === opening) this.#replaced.abort();
+      return act(await this.#opened());
+    }
+  }
+
   /** Retries opening too, because a program may only ever call `getLocal`. */
   #notOpen(): typeof busy {
     if (this.#closing.signal.aborted) throw closed();
@@ -362,7 +381,9 @@ export class SessionCacheManager {
 
   async #openShared(): Promise<ManagedSessions> {
     if (this.#node !== undefined) await this.#node.open();
-    return openSessions(this.#options, this.#closing.signal, () => this.#reopen());
+    this.#replaced = new AbortController();
+    this.#replaced.signal.addEventListener("abort", () => this.#reopen());
+    return openSessions(this.#options, this.#closing.signal, this.#replaced);
   }
 
   #openInMemory(testMode: TestMode): Promise<ManagedSessions> {
@@ -400,7 +421,7 @@ export class SessionCacheManager {
     options: SetOptions,
   ): Promise<SessionVersion | undefined> {
     checkSetOptions(options);
-    const written = await (await this.#opened()).set(id, entry, options);
+    const written = await this.#call((sessions) => sessions.set(id, entry, options));
     if (written === conflict) return undefined;
     if (written.isNew) this.#events.emit("arrive", { id });
     return written.version;
@@ -428,49 +449,49 @@ function closed(): SdkError {
 /**
  * Waits for the table and maps it. Its path comes from the options or from the sidecar.
  * @param signal ends the wait, and later the polling of the sidecar.
- * @param onReplaced called once if the sidecar replaces the tier with another of the same name.
+ * @param replaced is aborted if the sidecar replaces the tier with another of the same name.
  * @throws {SdkError} `TABLE_UNUSABLE`. {ShmError | TableError} like `SharedTable.open`.
  */
 async function openSessions(
   options: ResolvedSessionOptions,
   signal: AbortSignal,
-  onReplaced: () => void,
+  replaced: AbortController,
 ): Promise<ManagedSessions> {
   checkPlatform();
-  const { location, create, readOnly, request, hashSeed, waitMs } = options;
-  const tier =
-    "table" in location
-      ? { ...options, file: location.table, isShared: false }
-      : await findTier(location, { waitMs, signal });
+  const { location, readOnly, waitMs } = options;
   // Loaded lazily, so that programs without sessions run on platforms without the native addon.
   const shm = await import("../../sessions/shm/index.ts");
-  const table = await shm.SharedTable.open({
-    file: tier.file,
-    isCreator: create,
-    isReadOnly: readOnly,
-    waitMs,
-    signal,
-    request,
-    hashSeed,
-  });
-  if (table.outdated !== undefined) {
-    const message = `sessions: ${table.outdated.message}`;
-    emitNodeWarning({ code: "VOLUME_TOO_SMALL", message });
-  }
-  const { ttlMs, maxAgeMs } = tier;
-  const opened = { table, life: { ttlMs, maxAgeMs }, whenFree: shm.retryWhileBusy };
-  if (!("tier" in location)) return new TableSessions(opened);
-  const replaced = new AbortController();
-  pollTier(location, AbortSignal.any([signal, replaced.signal]), (current) => {
-    if (current.file === tier.file) opened.life = current;
-    else {
-      replaced.abort();
-      onReplaced();
+  const whenFree = shm.retryWhileBusy;
+  const map = async (file: string) => {
+    const { create: isCreator, request, hashSeed } = options;
+    const opening = { file, isCreator, isReadOnly: readOnly, waitMs, signal, request, hashSeed };
+    const table = await shm.SharedTable.open(opening);
+    if (table.outdated !== undefined) {
+      const message = `sessions: ${table.outdated.message}`;
+      emitNodeWarning({ code: "VOLUME_TOO_SMALL", message });
     }
+    return table;
+  };
+  if ("table" in location) {
+    return new TableSessions({ table: await map(location.table), life: options, whenFree });
+  }
+  const tier = await findTier(location, { waitMs, signal });
+  const { file, isShared } = tier;
+  const table = tier.isOtherLayout ? undefined : await map(file);
+  const opened = { life: tier, whenFree };
+  pollTier(location, AbortSignal.any([signal, replaced.signal]), (current) => {
+    if (current.file === file) opened.life = current;
+    else replaced.abort();
   });
-  return tier.isShared
-    ? new SharedSessions(table, location, { life: () => opened.life, readOnly })
-    : new TableSessions(opened);
+  if (table !== undefined && !isShared) return new TableSessions(Object.assign(opened, { table }));
+  if (table === undefined) emitNodeWarning({ code: "OTHER_LAYOUT", message: otherLayoutMessage });
+  const cache =
+    table ??
+    unmappedTable({
+      entrySizeBytes: () => opened.life.entrySizeBytes,
+      seed: () => shm.seedOfTable(file),
+    });
+  return new SharedSessions(cache, location, { life: () => opened.life, readOnly, isShared });
 }
 
 /** Converts a session's value to bytes. @throws {SdkError} `INVALID_OPTION` for other types. */

@@ -11,6 +11,7 @@ const codes: Readonly<Record<TableErrorCode | ShmErrorCode, SdkErrorCode>> = {
   ENTRY_TOO_LARGE: "SESSION_TOO_LARGE",
   TABLE_MISSING: "TABLE_UNUSABLE",
   TABLE_CORRUPT: "TABLE_UNUSABLE",
+  OTHER_LAYOUT: "TABLE_UNUSABLE",
   GEOMETRY_DIFFERS: "TABLE_UNUSABLE",
   VOLUME_TOO_SMALL: "TABLE_UNUSABLE",
   MEMORY_LIMIT_TOO_SMALL: "TABLE_UNUSABLE",
@@ -32,6 +33,13 @@ export function sessionError(error: unknown): unknown {
 export function checkPlatform(): void {
   const why = whyNoSessions();
   if (why !== undefined) throw new SdkError("TABLE_UNUSABLE", `sessions: ${why}`);
+}
+
+/** Whether a call has failed, without any effect, because its table is of another release. */
+export function isOtherLayoutError(error: unknown): boolean {
+  return (
+    error instanceof SdkError && isShmError(error.cause) && error.cause.code === "OTHER_LAYOUT"
+  );
 }
 
 /** Checks the name, because the class is loaded only with the table. */

@@ -1,6 +1,7 @@
 /**
  * Sessions that all pods of a tier share: read from the cache in this pod's table, and for
- * everything else through the sidecar's `Sessions` stream. Lists, searches and events are HTTP.
+ * everything else through the sidecar's `Sessions` stream. Lists, searches and events are HTTP. A
+ * tier whose table has an unknown layout is used in the same way, shared or not, without a cache.
  *
  * This process retains no session, and two reads never share a request: the second may have begun
  * after a write that the first has not seen. So its calls are as linearizable as the table.
@@ -31,7 +32,7 @@ import type {
   SessionsToRevoke,
   TierListener,
 } from "../../sessions/session-values.ts";
-import type { RemovalListener, SharedTable } from "../../sessions/shm/index.ts";
+import type { RemovalListener } from "../../sessions/shm/index.ts";
 import { sessionsMethod } from "../../sessions/api/grpc/method.ts";
 import { pause } from "../retry.ts";
 import { SdkError, type SdkErrorCode } from "../sdk-error.ts";
@@ -56,11 +57,13 @@ import type { SetOptions } from "./set-options.ts";
 import { followEvents } from "./sidecar-events.ts";
 import { getJson, arrayField, field, reasonOf, stringField } from "./sidecar-get.ts";
 import { handleIn, revokedWriteResult } from "./table-sessions.ts";
+import type { CacheTable } from "./unmapped-table.ts";
 
 /** The SDK's code for each refusal of the sidecar. All others become `SESSIONS_AWAY`. */
 const errorCodes: Readonly<Record<string, SdkErrorCode>> = {
   SESSION_TOO_LARGE: "SESSION_TOO_LARGE",
   STORAGE_FULL: "STORAGE_FULL",
+  REVOCATIONS_FULL: "TABLE_FULL",
   TABLE_BUSY: "TABLE_BUSY",
   TABLE_UNUSABLE: "TABLE_UNUSABLE",
   UNKNOWN_TIER: "TABLE_UNUSABLE",
@@ -82,23 +85,30 @@ interface SharedSettings {
   readonly life: () => SessionLifetime;
   /** Writes are refused. */
   readonly readOnly: boolean;
+  /** Only a shared tier has searches and events. */
+  readonly isShared: boolean;
 }
 
 /** The sessions of a shared tier. */
 export class SharedSessions implements ManagedSessions {
-  readonly #table: SharedTable;
+  readonly search?: ManagedSessions["search"];
+  readonly subscribe?: ManagedSessions["subscribe"];
+  readonly #table: CacheTable;
   readonly #location: TierPlace;
   readonly #client: SessionsClient;
   readonly #closing = new AbortController();
   readonly #settings: SharedSettings;
   #onRemoved: RemovalListener | undefined;
 
-  constructor(table: SharedTable, location: TierPlace, settings: SharedSettings) {
+  constructor(table: CacheTable, location: TierPlace, settings: SharedSettings) {
     this.#table = table;
     this.#location = location;
     const endpoint = grpcEndpoint(location.socketPath, sessionsMethod, { unref: true });
     this.#client = new SessionsClient(endpoint, location.tier);
     this.#settings = settings;
+    if (!settings.isShared) return;
+    this.search = (options) => this.#search(options);
+    this.subscribe = (listener) => this.#subscribe(listener);
   }
 
   /** A cache miss is `busy`, because only the relief pods know that a session does not exist. */
@@ -199,7 +209,7 @@ export class SharedSessions implements ManagedSessions {
     return next === undefined ? { sessions } : { sessions, next };
   }
 
-  async search(options: SearchOptions): Promise<SearchResults> {
+  async #search(options: SearchOptions): Promise<SearchResults> {
     const tier = encodeURIComponent(this.#location.tier);
     const json = await this.#getPage(`/v1/tiers/${tier}/search`, JSON.stringify(options));
     const results = arrayField(json, "results").map(searchResult);
@@ -229,7 +239,7 @@ export class SharedSessions implements ManagedSessions {
     return handleIn(this.#table, id);
   }
 
-  subscribe(listener: TierListener): () => void {
+  #subscribe(listener: TierListener): () => void {
     const stop = new AbortController();
     const signal = AbortSignal.any([stop.signal, this.#closing.signal]);
     void followEvents(this.#location, listener, signal);
@@ -254,7 +264,7 @@ export class SharedSessions implements ManagedSessions {
   }
 
   /** Converts the table's errors, so that a shared tier refuses the same input as a local one. */
-  #withTable<T>(act: (table: SharedTable) => T): T {
+  #withTable<T>(act: (table: CacheTable) => T): T {
     try {
       return act(this.#table);
     } catch (error) {

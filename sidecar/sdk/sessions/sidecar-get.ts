@@ -49,7 +49,12 @@ export async function getJson(
 /** Why a response is not the expected one. */
 export function reasonOf(response: Exclude<JsonResponse, { kind: "aborted" }>): string {
   if (response.kind === "unreachable") return response.reason;
-  return stringField(response.json, "detail") ?? `HTTP status ${response.status}`;
+  const { json } = response;
+  return (
+    stringField(json, "detail") ??
+    stringField(json, "notServing") ??
+    `HTTP status ${response.status}`
+  );
 }
 
 /** A field that is a string. */

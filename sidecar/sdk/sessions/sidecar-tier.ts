@@ -1,10 +1,10 @@
 /** Asks a sidecar for the table path and the session lifetimes of a tier. */
-import type { SessionLifetime } from "../../sessions/table/index.ts";
+import { layoutVersion, type SessionLifetime } from "../../sessions/table/index.ts";
 import { parseDuration } from "../../../runtime/duration.ts";
 import { Retry } from "../retry.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { TierPlace } from "./session-options.ts";
-import { getJson, type JsonResponse, reasonOf, stringField } from "./sidecar-get.ts";
+import { field, getJson, type JsonResponse, reasonOf, stringField } from "./sidecar-get.ts";
 
 /** A tier as the sidecar describes it. Its table may not exist yet. */
 export interface SidecarTier extends SessionLifetime {
@@ -12,6 +12,9 @@ export interface SidecarTier extends SessionLifetime {
   readonly file: string;
   /** Whether the table is only a cache. Shared sessions are written through the sidecar. */
   readonly isShared: boolean;
+  /** Whether the table has a layout that this SDK does not know. Such a table exists already. */
+  readonly isOtherLayout: boolean;
+  readonly entrySizeBytes: number;
 }
 
 /** How often a program polls the tier, whose settings may change. */
@@ -80,7 +83,11 @@ function parseTier(response: JsonResponse): SidecarTier | undefined {
   const file = shared ?? stringField(json, "table");
   const [ttlMs, maxAgeMs] = [stringField(json, "ttl"), stringField(json, "maxAge")].map(durationMs);
   const isComplete = file !== undefined && ttlMs !== undefined && maxAgeMs !== undefined;
-  return isComplete ? { file, ttlMs, maxAgeMs, isShared: shared !== undefined } : undefined;
+  const isOtherLayout = (field(json, "tableLayout") ?? layoutVersion) !== layoutVersion;
+  // A table that is never opened is awaited here. Until it exists, it has no capacity.
+  if (!isComplete || (isOtherLayout && field(json, "capacity") === 0)) return undefined;
+  const entrySizeBytes = Number(field(json, "entrySizeBytes"));
+  return { file, ttlMs, maxAgeMs, isShared: shared !== undefined, isOtherLayout, entrySizeBytes };
 }
 
 function durationMs(value: string | undefined): number | undefined {

@@ -173,7 +173,7 @@ export class TableSessions implements ManagedSessions {
 }
 
 /** The handle of an id. It depends only on the table's seed, which the pods of a tier share. */
-export function handleIn(table: SharedTable, id: string): string {
+export function handleIn(table: Pick<SharedTable, "hashSeed">, id: string): string {
   try {
     return handleOf(new SessionKeys(table.hashSeed).forId(id));
   } catch (error) {

@@ -10,6 +10,7 @@ import {
   busy,
   type Counts,
   defaultLifetime,
+  layoutVersion,
   type SessionLifetime,
   TableError,
   parseHex64,
@@ -129,6 +130,7 @@ export class TierHost {
     return {
       name: this.name,
       table: this.#file,
+      tableLayout: layoutVersion,
       entries,
       capacity,
       entrySizeBytes: this.#table?.entrySizeBytes ?? this.#desired.request?.entrySizeBytes ?? 0,
@@ -284,7 +286,13 @@ export class TierHost {
       mkdirSync(dirname(this.#file), { recursive: true });
       this.#shm ??= await import("../shm/index.ts");
       const { machineClock } = this.#components;
-      const options = { ...desired, file: this.#file, isCreator: true, machineClock };
+      const options = {
+        ...desired,
+        file: this.#file,
+        isCreator: true,
+        isSidecar: true,
+        machineClock,
+      };
       this.#table = await this.#shm.SharedTable.open(options);
       await before?.close();
       return undefined;

@@ -17,6 +17,7 @@ export {
   type RemovedTable,
   removeTable,
   reportTable,
+  seedOfTable,
   type TableReport,
 } from "./table-report.ts";
 export { memoryGeneration, type SharedTableOptions } from "./table-opener.ts";

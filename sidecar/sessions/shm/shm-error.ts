@@ -4,8 +4,10 @@ import { CodedError } from "../../../runtime/pure/coded-error.ts";
 export type ShmErrorCode =
   /** No process created the table in time. */
   | "TABLE_MISSING"
-  /** The existing file is damaged, or belongs to another release or user. */
+  /** The existing file is damaged, or belongs to another user. */
   | "TABLE_CORRUPT"
+  /** The existing table has the layout of another release. */
+  | "OTHER_LAYOUT"
   /** The existing table does not have the requested sizes. */
   | "GEOMETRY_DIFFERS"
   /** The file system has no space for the table. */

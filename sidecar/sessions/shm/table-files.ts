@@ -11,6 +11,7 @@ import {
 import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
+  type HashSeed,
   headerBytes,
   layoutOf,
   type HeaderResult,
@@ -55,8 +56,8 @@ export interface OpenGeneration {
 export interface UnusableFile {
   /** The actual and the expected value. */
   readonly problem: string;
-  /** Its header has the layout version of another release. */
-  readonly isOtherLayout: boolean;
+  /** Present if its header has the layout version of another release. */
+  readonly otherLayout?: { readonly seed: HashSeed };
   /** The generation number. */
   readonly number: number;
 }
@@ -240,11 +241,11 @@ export class TableFiles {
     const stats = fstatSync(descriptor);
     if (isOpenToOthers(stats) || !this.#mayUse(stats)) {
       const problem = "the file belongs to another user, or other users can open it";
-      return { ok: false, problem, isOtherLayout: false };
+      return { ok: false, problem };
     }
     if (!isFullyAllocated(stats)) {
       const problem = "it is not a file that has all its memory";
-      return { ok: false, problem, isOtherLayout: false };
+      return { ok: false, problem };
     }
     const page = new ArrayBuffer(headerBytes);
     readSync(descriptor, new Uint8Array(page), { position: 0 });
@@ -284,7 +285,7 @@ export class TableFiles {
       if (hasErrorCode(error, "ENOENT")) return undefined;
       if (!unusableFileCodes.some((code) => hasErrorCode(error, code))) throw error;
       const problem = `${this.#pathOf(number)} is a link, a folder, a socket or a file of another user`;
-      this.#unusableFile ??= { problem, isOtherLayout: false, number };
+      this.#unusableFile ??= { problem, number };
       return undefined;
     }
   }
@@ -308,10 +309,12 @@ function namesIn(folder: string): string[] {
   }
 }
 
-export function unusableTableError(
-  file: string,
-  { problem, isOtherLayout }: UnusableFile,
-): ShmError {
-  const whose = isOtherLayout ? ", because another version of Spillway created it" : "";
-  return new ShmError("TABLE_CORRUPT", `${file} cannot be used as a table: ${problem}${whose}`);
+export function unusableTableError(file: string, { problem, otherLayout }: UnusableFile): ShmError {
+  const message = `${file} cannot be used as a table: ${problem}`;
+  if (otherLayout === undefined) return new ShmError("TABLE_CORRUPT", message);
+  return new ShmError(
+    "OTHER_LAYOUT",
+    `${message}, because another version of Spillway created it. Run one version in all programs ` +
+      "that name its path",
+  );
 }

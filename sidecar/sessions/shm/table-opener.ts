@@ -20,8 +20,11 @@
  * **Moving.** Every operation first loads the header's state. If the table is retired or corrupt,
  * the operation returns `busy` and the process attaches to the next generation in the background
  * (shared-table.ts). It accepts any sizes then, or two creators would keep replacing each other's
- * table. For the same reason it does not replace a newer generation of another release. The kernel
- * frees the old table when the last process has unmapped it.
+ * table. The kernel frees the old table when the last process has unmapped it.
+ *
+ * **Another release's layout** is never mapped. A sidecar that starts replaces such a table with an
+ * empty one, because its programs can go on through its socket. Another creator does so only if no
+ * process is attached. A running process never does, or two would keep replacing each other's.
  *
  * **Failures.**
  * - The creator dies: the kernel releases the file lock, and the next creator removes `T.tmp`. Any
@@ -48,7 +51,7 @@ import {
   writeHeader,
 } from "../table/index.ts";
 import { Attachment, type MemoryGeneration } from "./attachment.ts";
-import { ProcessSlot } from "./process-slots.ts";
+import { heldSlots, ProcessSlot } from "./process-slots.ts";
 import { wrapFileError } from "./open-shared.ts";
 import { NoSpaceError, ShmError } from "./shm-error.ts";
 import { type OpenGeneration, TableFiles, unusableTableError } from "./table-files.ts";
@@ -66,6 +69,8 @@ export interface SharedTableOptions {
    * @default false: waits for another process to create it
    */
   readonly isCreator?: boolean;
+  /** A creator also replaces a table of another layout that is in use. @default false */
+  readonly isSidecar?: boolean;
   /** Maps the table read-only. @default false */
   readonly isReadOnly?: boolean;
   /** How long to wait for a missing table. @default 10,000 */
@@ -197,13 +202,9 @@ export class TableOpener {
       if (isAcceptable && !(isCreator && this.#files.hasBefore(found.number))) return found;
       if (found !== undefined) closeSync(found.descriptor);
       const { unusableFile } = this.#files;
-      // Two releases that run side by side would replace each other's table forever. But if the
-      // generation that was in use here claims another layout, it is damaged.
-      const isOtherRelease =
-        !isFirst && unusableFile?.isOtherLayout === true && unusableFile.number > this.#lastNumber;
-      const isForeign = unusableFile?.isOtherLayout === false && !this.#files.isUsed;
+      const isForeign = unusableFile && !unusableFile.otherLayout && !this.#files.isUsed;
       if (isCreator && isFirst && isForeign) throw unusableTableError(file, unusableFile);
-      if (isCreator && !isOtherRelease) return this.#create(waitMs, isFirst);
+      if (isCreator && !this.#yieldsToOtherRelease(isFirst)) return this.#create(waitMs, isFirst);
       if (difference !== undefined) {
         const remedy = "leave out the sizes and hashSeed to use the existing table";
         throw new ShmError("GEOMETRY_DIFFERS", `${difference}; ${remedy}`);
@@ -214,6 +215,14 @@ export class TableOpener {
       }
       await sleep(pollPeriodMs, undefined, { signal });
     }
+  }
+
+  #yieldsToOtherRelease(isFirst: boolean): boolean {
+    const { unusableFile, livePath } = this.#files;
+    if (unusableFile?.otherLayout === undefined) return false;
+    // If the generation that was in use here claims another layout, it is damaged.
+    if (!isFirst) return unusableFile.number > this.#lastNumber;
+    return this.#options.isSidecar !== true && heldSlots(livePath).length > 0;
   }
 
   /** Creates the requested table, unless another process has done so meanwhile. */

@@ -7,6 +7,7 @@ import {
   capacityOf,
   type Counts,
   type Geometry,
+  type HashSeed,
   processSlots,
   type TableStats,
 } from "../table/index.ts";
@@ -43,7 +44,7 @@ export interface TableReport extends TableStats {
 /**
  * Inspects a table.
  * @param file Its path, with or without a generation number.
- * @throws {ShmError} `TABLE_MISSING`, `TABLE_CORRUPT`, `FILE_REFUSED`.
+ * @throws {ShmError} `TABLE_MISSING`, `TABLE_CORRUPT`, `OTHER_LAYOUT`, `FILE_REFUSED`.
  */
 export function reportTable(file: string, nowMs: number): TableReport {
   try {
@@ -51,6 +52,16 @@ export function reportTable(file: string, nowMs: number): TableReport {
   } catch (error) {
     throw wrapFileError(error);
   }
+}
+
+/** Reads the seed of a table of any layout, and does not map it. Throws like `reportTable`. */
+export function seedOfTable(file: string): HashSeed {
+  const files = new TableFiles(file);
+  const generation = files.current(false);
+  if (generation !== undefined) closeSync(generation.descriptor);
+  const header = generation?.header ?? files.unusableFile?.otherLayout;
+  if (header === undefined) throw noTableError(files, file);
+  return header.seed;
 }
 
 export interface RemovedTable {
@@ -70,7 +81,7 @@ export async function removeTable(file: string): Promise<RemovedTable> {
     const generation = files.current(false);
     if (generation !== undefined) closeSync(generation.descriptor);
     // Other programs also have numbered files, such as logs, which must not be removed.
-    else if (files.unusableFile?.isOtherLayout !== true) throw noTableError(files, file);
+    else if (files.unusableFile?.otherLayout === undefined) throw noTableError(files, file);
     const attachedCount = heldSlots(files.livePath).length;
     return { fileBytes: await files.remove(), attachedCount };
   } catch (error) {

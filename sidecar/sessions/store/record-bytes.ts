@@ -112,7 +112,10 @@ export interface RecordLayout {
 /** The layouts of a release, in ascending order. The first is the baseline. */
 export type RecordLayouts = readonly [RecordLayout, ...RecordLayout[]];
 
-/** The implemented layouts. Relief pods advertise them, and negotiate which one they write. */
+/**
+ * Relief pods advertise these layouts, and negotiate which one they write. A layout is added one
+ * release after `decodeRecord` has learned it, so that a rollback can read what was stored.
+ */
 export const recordLayouts: RecordLayouts = [{ version: layoutVersion, write: writeRecord }];
 
 /** Returns a new buffer, which the caller owns. */

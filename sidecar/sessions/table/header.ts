@@ -2,17 +2,18 @@
  * The header of a table's file. It describes the format, so that no process maps a file that it
  * does not understand. It is written before the file becomes visible. Of these fields, only `state`
  * and `frozen` change later.
+ *
+ * Every later layout must keep the mark, the version, the state and the seed where they are. By
+ * them a sidecar retires the table of another release, and an SDK computes handles beside one.
  */
 import { type Geometry, geometryOf, layoutOf, requestOf, type TableRequest } from "./geometry.ts";
-import { headerBytes } from "./sizes.ts";
+import { headerBytes, layoutVersion } from "./sizes.ts";
 import { geometryLimits, ways } from "./table-limits.ts";
 import type { HashSeed } from "./half-sip-hash.ts";
 import type { TableMemory } from "./table-memory.ts";
 
 /** "SPWT", read as a word. */
 const magic = 0x54575053;
-/** The version of the whole file format. */
-const layoutVersion = 5;
 /** Reads as another number on a host with the other byte order. */
 const byteOrder = 0x01020304;
 
@@ -52,8 +53,8 @@ export type HeaderResult =
   | {
       readonly ok: false;
       readonly problem: string;
-      /** The file is a table of another release, with another layout version. */
-      readonly isOtherLayout: boolean;
+      /** Present if the file is a table of another release, with another layout version. */
+      readonly otherLayout?: { readonly seed: HashSeed };
     };
 
 /** Writes a header. The state is written last, so a ready header is complete. */
@@ -107,10 +108,12 @@ export function isReady(memory: TableMemory): boolean {
  */
 export function readHeader(memory: TableMemory, fileBytes: number): HeaderResult {
   const at = (index: number): number => memory.words[index] ?? 0;
+  const seed = { low: at(word.seedLow), high: at(word.seedHigh) };
+  const isOtherLayout = at(word.magic) === magic && at(word.layoutVersion) !== layoutVersion;
   const problem = (what: string, found: number, expected: number): HeaderResult => ({
     ok: false,
     problem: `${what} is ${String(found)}, and would be ${String(expected)}`,
-    isOtherLayout: at(word.magic) === magic && at(word.layoutVersion) !== layoutVersion,
+    ...(isOtherLayout && { otherLayout: { seed } }),
   });
   const constants: readonly (readonly [string, number, number])[] = [
     ["the file's mark", at(word.magic), magic],
@@ -126,7 +129,7 @@ export function readHeader(memory: TableMemory, fileBytes: number): HeaderResult
   if (!isValidGeometry(geometry)) {
     const { sets, slotBytes } = geometry;
     const sizes = `${String(sets)} sets and entries of ${String(slotBytes)} bytes`;
-    return { ok: false, problem: `there is no table of ${sizes}`, isOtherLayout: false };
+    return { ok: false, problem: `there is no table of ${sizes}` };
   }
   const expected = layoutOf(geometry).fileBytes;
   if (fileBytes !== expected) return problem("the file's length", fileBytes, expected);
@@ -143,7 +146,7 @@ export function readHeader(memory: TableMemory, fileBytes: number): HeaderResult
     isRetired,
     header: {
       geometry,
-      seed: { low: at(word.seedLow), high: at(word.seedHigh) },
+      seed,
       id: { low: at(word.idLow), high: at(word.idHigh) },
     },
   };

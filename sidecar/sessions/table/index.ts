@@ -19,7 +19,7 @@ export {
   requestOf,
   type TableRequest,
 } from "./geometry.ts";
-export { cacheWords, headerBytes, processSlots, slotHeaderBytes } from "./sizes.ts";
+export { cacheWords, headerBytes, layoutVersion, processSlots, slotHeaderBytes } from "./sizes.ts";
 export type { HashSeed } from "./half-sip-hash.ts";
 export {
   isFrozen,
@@ -64,6 +64,6 @@ export {
   stampMs,
 } from "../../../runtime/pure/stamp.ts";
 export type { TableStats } from "./table-stats.ts";
-export { TableError, type TableErrorCode, tableLimits } from "./table-limits.ts";
+export { checkEntrySize, TableError, type TableErrorCode, tableLimits } from "./table-limits.ts";
 export { maxKeyBytes, TableKey } from "./table-key.ts";
 export { TableMemory } from "./table-memory.ts";

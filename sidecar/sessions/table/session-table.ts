@@ -21,7 +21,7 @@ import {
 } from "../../../runtime/pure/stamp.ts";
 import { type TableStats, collectStats } from "./table-stats.ts";
 import { Sweep } from "./sweep.ts";
-import { TableError, tableLimits } from "./table-limits.ts";
+import { checkEntrySize } from "./table-limits.ts";
 import type { TableKey } from "./table-key.ts";
 import type { TableMemory } from "./table-memory.ts";
 
@@ -477,20 +477,7 @@ export class SessionTable<Value extends Uint8Array> {
 
   /** @throws {TableError} `ENTRY_TOO_LARGE`, `TOO_MANY_TAGS`. */
   checkSize(key: TableKey, value: Uint8Array, tags: readonly unknown[]): void {
-    if (tags.length > tableLimits.maxTags) {
-      throw new TableError(
-        "TOO_MANY_TAGS",
-        `the session has ${String(tags.length)} tags, but at most ${String(tableLimits.maxTags)} are allowed`,
-      );
-    }
-    const sizeBytes = key.byteLength + value.length + 8 * tags.length;
-    const { payloadBytes } = this.#slots;
-    if (sizeBytes <= payloadBytes) return;
-    throw new TableError(
-      "ENTRY_TOO_LARGE",
-      `the session has ${String(sizeBytes)} bytes with its id and tags, but at most ` +
-        `${String(payloadBytes)} are allowed. Store less, or raise entrySizeBytes of the table`,
-    );
+    checkEntrySize(key, value, tags, this.#slots.payloadBytes);
   }
 }
 

@@ -31,3 +31,25 @@ export type TableErrorCode =
 
 /** The message gives the value, the limit and the remedy. */
 export class TableError extends CodedError<TableErrorCode> {}
+
+/** @throws {TableError} `ENTRY_TOO_LARGE`, `TOO_MANY_TAGS`. */
+export function checkEntrySize(
+  key: { readonly byteLength: number },
+  value: Uint8Array,
+  tags: readonly unknown[],
+  payloadBytes: number,
+): void {
+  if (tags.length > tableLimits.maxTags) {
+    throw new TableError(
+      "TOO_MANY_TAGS",
+      `the session has ${String(tags.length)} tags, but at most ${String(tableLimits.maxTags)} are allowed`,
+    );
+  }
+  const sizeBytes = key.byteLength + value.length + 8 * tags.length;
+  if (sizeBytes <= payloadBytes) return;
+  throw new TableError(
+    "ENTRY_TOO_LARGE",
+    `the session has ${String(sizeBytes)} bytes with its id and tags, but at most ` +
+      `${String(payloadBytes)} are allowed. Store less, or raise entrySizeBytes of the table`,
+  );
+}

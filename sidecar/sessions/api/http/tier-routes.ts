@@ -41,6 +41,10 @@ const tierSchema = {
       description:
         "Used instead of `table` if pods share their sessions. It has copies, for reading only.",
     },
+    tableLayout: {
+      ...count,
+      description: "Version of the table's format. An SDK of another version does not open it.",
+    },
     entries: { ...count, description: "Number of sessions." },
     capacity: { ...count, description: "Number of sessions for which there is room." },
     entrySizeBytes: {

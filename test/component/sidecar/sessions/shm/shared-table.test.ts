@@ -236,14 +236,27 @@ describe("a shared table", () => {
       files.retireBefore(2);
     });
     await expect(tried(table)).rejects.toMatchObject({
-      code: "TABLE_CORRUPT",
-      message: expect.stringContaining("another version of Spillway created it"),
+      code: "OTHER_LAYOUT",
     });
     expect(readdirSync(dirname(file))).not.toContain("sessions.3");
-    // Who starts anew is of the release that is to be.
-    const next = await open({ file, request, isCreator: true });
+    const next = await open({ file, request, isCreator: true, isSidecar: true });
     next.set("ann", session("anew"));
     await eventually(() => read(table, "ann") === "anew");
+  });
+
+  test("of another release is replaced by a program only when nobody uses it", async () => {
+    const file = shmTable();
+    const user = await open({ file, request, isCreator: true });
+    const other = readFileSync(`${file}.1`);
+    other.writeInt32LE(99, 4);
+    writeFileSync(`${file}.2`, other, { mode: 0o660 });
+    rmSync(`${file}.1`);
+    const create = () => open({ file, request, isCreator: true, waitMs: 0 });
+    await expect(create()).rejects.toMatchObject({ code: "OTHER_LAYOUT" });
+    expect(readFileSync(`${file}.2`).equals(other)).toBe(true);
+    await user.close();
+    await create();
+    expect(readdirSync(dirname(file))).not.toContain("sessions.2");
   });
 
   test.each([
