@@ -30,6 +30,7 @@ jobs:
           - seeds
           - sessions
           - tortures
+          - upgrade
           - work
     uses: ./.github/workflows/debian.yml
     with:

@@ -35,6 +35,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   release: [getKubernetes, ...files("release")],
   sessions: files("sessions"),
   work: files("work"),
+  upgrade: files("upgrade"),
   frameworks: ["npm run test:frameworks"],
   "python-servers": files("servers"),
   seeds: [

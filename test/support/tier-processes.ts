@@ -34,6 +34,8 @@ export interface TierPlan {
   readonly specOf?: (name: string) => Json;
   /** Further environment variables of a pod, at each of its starts. @default none */
   readonly envOf?: (name: string) => NodeJS.ProcessEnv | undefined;
+  /** The built folder whose sidecar a pod runs, at each of its starts. @default this checkout */
+  readonly releaseOf?: (name: string) => string;
   /** The volume for a pod's state. @default one in shared memory */
   readonly volumeOf?: (name: string) => string | undefined;
   /** Leaves the proxies out, so `cut` does nothing. @default false */
@@ -58,7 +60,7 @@ const tier = "web";
 const host = "127.0.0.1";
 /** A start takes seconds of CPU time. With more at once, handshakes time out and are repeated. */
 const startsAtOnce = availableParallelism() + 1;
-const sidecarMain = join(import.meta.dirname, "../../dist/sidecar/main.js");
+const checkout = join(import.meta.dirname, "../..");
 
 /** A running tier. `dist/` must have been built. */
 export class TierProcesses {
@@ -299,7 +301,8 @@ export class TierProcesses {
   }
 
   #spawn(pod: Pod): void {
-    const args = [sidecarMain, "--config", join(pod.folder, "config"), "--parent-pipe", "3"];
+    const main = join(this.#plan.releaseOf?.(pod.name) ?? checkout, "dist/sidecar/main.js");
+    const args = [main, "--config", join(pod.folder, "config"), "--parent-pipe", "3"];
     const child = spawn(process.execPath, args, {
       stdio: ["ignore", "pipe", "pipe", "pipe"],
       env: { ...process.env, MALLOC_ARENA_MAX: "1", ...this.#plan.envOf?.(pod.name) },

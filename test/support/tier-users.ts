@@ -3,6 +3,11 @@ import { SdkError, SessionCacheManager } from "../../sidecar/sdk/index.ts";
 import type { SetOptions } from "../../sidecar/sdk/sessions/set-options.ts";
 import type { TierProcesses } from "./tier-processes.ts";
 
+interface Sdk {
+  readonly SdkError: typeof SdkError;
+  readonly SessionCacheManager: typeof SessionCacheManager;
+}
+
 const valueBytes = 400;
 const concurrency = 64;
 /** A tier that is unavailable for this long has not recovered. */
@@ -27,10 +32,16 @@ export class TierUsers {
   readonly #acknowledged = new Map<string, string>();
   /** Of writes that have failed, and so may take effect at any time. */
   readonly #uncertain = new Set<string>();
+  readonly #sdk: Sdk;
   #writes = 0;
 
-  constructor(tier: Pick<TierProcesses, "fronts" | "sidecarOf">) {
-    const open = (front: string) => new SessionCacheManager({ sidecar: tier.sidecarOf(front) });
+  /** @param sdk @default that of this checkout */
+  constructor(
+    tier: Pick<TierProcesses, "fronts" | "sidecarOf">,
+    sdk: Sdk = { SdkError, SessionCacheManager },
+  ) {
+    this.#sdk = sdk;
+    const open = (front: string) => new sdk.SessionCacheManager({ sidecar: tier.sidecarOf(front) });
     this.#managers = new Map(tier.fronts.map((front) => [front, open(front)]));
   }
 
@@ -75,7 +86,8 @@ export class TierUsers {
         return result;
       } catch (error) {
         const isLate = performance.now() - startMs > recoveryTimeoutMs;
-        if (codeOf(error) !== "SESSIONS_AWAY" || isLate) throw error;
+        const isAway = error instanceof this.#sdk.SdkError && error.code === "SESSIONS_AWAY";
+        if (!isAway || isLate) throw error;
         onFailure?.();
       }
     }

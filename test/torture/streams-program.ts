@@ -1,6 +1,7 @@
 /**
- * The producer and the worker of the `streams` campaign: `streams-program.ts ROLE DEMAND...`. Each
- * process writes what it sees to a file of its own, at once, because it may be killed at any time.
+ * The producer and the worker of the `streams` campaign: `streams-program.ts ROLE PAUSE_MS
+ * DEMAND...`. Each process writes what it sees to a file of its own, at once, because it may be
+ * killed at any time.
  */
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -10,7 +11,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Capability, CML, Demand } from "spillway";
 import type { LogEntry } from "./streams-check.ts";
 
-const [role, ...names] = process.argv.slice(2);
+const [role, pauseMs, ...names] = process.argv.slice(2);
 const socketPath = process.env["SPILLWAY_SOCKET"] ?? "";
 const program = randomUUID().slice(0, 8);
 const file = openSync(`logs/${process.pid}`, "a");
@@ -44,7 +45,9 @@ async function produce(name: string): Promise<void> {
     const times = { sentAtMs, addedAtMs: Date.now() };
     log({ type: "added", payload, ticket, demand: name, program, socketPath, ...times });
   };
-  for (; !existsSync("stop"); await delay(25)) if (pending < maxPending) void add();
+  for (; !existsSync("stop"); await delay(Number(pauseMs))) {
+    if (pending < maxPending) void add();
+  }
   await demand.close({ graceMs: 600_000 });
 }
 

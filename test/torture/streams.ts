@@ -5,28 +5,16 @@
  * Producers are killed only under load, and their sidecars only while `Replicated` is redundant.
  * streams-check.ts says what must hold.
  */
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdirSync, mkdtempSync, openSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { rm, writeFile } from "node:fs/promises";
-import { request } from "node:http";
-import { tmpdir } from "node:os";
+import { statSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { json } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
-import { stringify } from "yaml";
 import { stableUptimeMs } from "../../cli/up/supervise/restart-policy.ts";
-import {
-  type ProcessIdentity,
-  type RecordedProgram,
-  readRunRecord,
-} from "../../cli/up/state/run-record.ts";
-import { stateFoldersIn } from "../../cli/up/state/state-folder.ts";
-import { eventually } from "../support/eventually.ts";
+import type { ProcessIdentity, RecordedProgram } from "../../cli/up/state/run-record.ts";
 import type { Json } from "../support/manifests.ts";
-import { repository } from "../support/running-folder.ts";
 import { SeededRandom } from "../support/seeded-random.ts";
-import { checkHistory, type Findings, type LogEntry } from "./streams-check.ts";
+import type { Findings } from "./streams-check.ts";
+import { get, StreamsFolder } from "./streams-folder.ts";
 
 /** What was counted. */
 export interface StreamsReport extends Findings {
@@ -36,85 +24,42 @@ export interface StreamsReport extends Findings {
   readonly folder: string;
 }
 
-const durabilities = { disk: "Disk", memory: "Memory", replicated: "Replicated" } as const;
-const demands = Object.keys(durabilities);
-
 /** Runs a campaign. */
 export async function tortureStreams(kills: number, seed: number): Promise<StreamsReport> {
-  const folder = mkdtempSync(join(tmpdir(), "sw-"));
-  const up = await startUp(folder);
-  const ended = once(up, "exit");
-  const campaign = new Campaign(folder, new SeededRandom(seed));
+  const running = new StreamsFolder({
+    pauseMs: 25,
+    maxAttempts: 100,
+    queues: {
+      disk: { durability: "Disk" },
+      memory: { durability: "Memory" },
+      replicated: { durability: "Replicated" },
+    },
+  });
+  const { folder } = running;
+  const campaign = new Campaign(running, new SeededRandom(seed));
   let findings: Findings;
   try {
-    await campaign.awaitLoad();
+    await running.awaitLoad();
     await campaign.kill(kills);
-    findings = await campaign.check();
+    findings = await running.check(campaign.sidecarKills);
   } catch (error) {
     findings = { counts: new Map(), wrong: [String(error)] };
   }
-  up.kill("SIGTERM");
-  await ended;
+  await running.stop();
   if (findings.wrong.length === 0) await rm(folder, { recursive: true });
   return { ...findings, kills: campaign.kills, folder };
 }
 
-async function startUp(folder: string): Promise<ChildProcess> {
-  const project = join(folder, "project");
-  mkdirSync(join(project, "logs"), { recursive: true });
-  const manifest = (kind: string, name: string, app: string, spec: object): string =>
-    stringify({
-      apiVersion: "spillway.dev/v1alpha1",
-      kind,
-      metadata: { name },
-      spec: { contract: { json: name }, selector: { matchLabels: { app } }, ...spec },
-    });
-  const manifests = Object.entries(durabilities).flatMap(([name, durability]) => [
-    manifest("Demand", name, "producer", {
-      desiredProviders: 2,
-      queue: { durability },
-      lease: { duration: "2s" },
-      retry: { maxAttempts: 100, backoff: { max: "200ms" } },
-      retention: { maxItems: 1_000_000, maxBytes: "1Gi" },
-    }),
-    manifest("Capability", name, "worker", { concurrency: 16 }),
-  ]);
-  const apps = ["producer", "worker"].map((name) => ({
-    name,
-    labels: { app: name },
-    replicas: 2,
-    command: [process.execPath, join(import.meta.dirname, "streams-program.ts"), name, ...demands],
-  }));
-  await writeFile(join(project, "manifests.yaml"), manifests.join("---\n"));
-  await writeFile(join(project, "apps.yaml"), stringify({ apps }));
-  const output = openSync(join(folder, "up.log"), "a");
-  return spawn(process.execPath, [join(repository, "dist/cli/main.js"), "up", project], {
-    env: {
-      ...process.env,
-      XDG_RUNTIME_DIR: folder,
-      XDG_STATE_HOME: join(folder, "state"),
-      // Most of the CPU time goes into starting processes.
-      NODE_COMPILE_CACHE: join(folder, "cache"),
-    },
-    stdio: ["ignore", output, output],
-  });
-}
-
 class Campaign {
   readonly kills = new Map<string, number>();
-  readonly #folder: string;
+  readonly sidecarKills: { socketPath: string; atMs: number }[] = [];
+  readonly #running: StreamsFolder;
   readonly #random: SeededRandom;
   readonly #killed = new Set<string>();
-  readonly #sidecarKills: { socketPath: string; atMs: number }[] = [];
 
-  constructor(folder: string, random: SeededRandom) {
-    this.#folder = folder;
+  constructor(running: StreamsFolder, random: SeededRandom) {
+    this.#running = running;
     this.#random = random;
-  }
-
-  async awaitLoad(): Promise<void> {
-    const hasOutcome = () => this.#entries().some(({ type }) => type === "outcome");
-    await eventually(hasOutcome, { what: "the first outcome", intervalMs: 200 });
   }
 
   async kill(count: number): Promise<void> {
@@ -122,7 +67,7 @@ class Campaign {
     let lastKillMs = Date.now();
     for (; this.#killed.size < count; await delay(100)) {
       if (Date.now() - lastKillMs > 60_000) throw new Error("no process has come back");
-      for (const replica of this.#replicas()) {
+      for (const replica of this.#running.replicas()) {
         for (const part of ["program", "sidecar"] as const) {
           const target = (part === "program" ? replica : replica.sidecar).process;
           if (target === undefined || this.#killed.size === count) continue;
@@ -133,7 +78,7 @@ class Campaign {
           process.kill(target.pid, "SIGKILL");
           lastKillMs = Date.now();
           const { socketPath } = replica.sidecar;
-          if (part === "sidecar") this.#sidecarKills.push({ socketPath, atMs: lastKillMs });
+          if (part === "sidecar") this.sidecarKills.push({ socketPath, atMs: lastKillMs });
           this.#killed.add(key);
           this.kills.set(victim, (this.kills.get(victim) ?? 0) + 1);
         }
@@ -147,7 +92,7 @@ class Campaign {
     part: string,
   ): Promise<boolean> {
     if (program === undefined || this.#killed.has(keyOf(program))) return false;
-    const log = statSync(join(this.#folder, `project/logs/${program.pid}`), {
+    const log = statSync(join(this.#running.folder, `project/logs/${program.pid}`), {
       throwIfNoEntry: false,
     });
     if (log === undefined || log.size === 0 || Date.now() - log.mtimeMs > 200) return false;
@@ -155,10 +100,10 @@ class Campaign {
     const sinceMs = Date.now() - 6_000;
     const { socketPath: own } = sidecar;
     if (part === "program") {
-      return !this.#sidecarKills.some((it) => it.socketPath === own && it.atMs > sinceMs);
+      return !this.sidecarKills.some((it) => it.socketPath === own && it.atMs > sinceMs);
     }
     const sentAtMs = Date.now();
-    const sockets = this.#producerSockets();
+    const sockets = this.#running.producerSockets();
     const views = sockets.map((it) => get(it, "/v1/demands/replicated").catch(() => undefined));
     const roles = (await Promise.all(views)).map((it) => it?.replication);
     const isPrimary = (it: Json): boolean => it?.role === "primary" && it.isRedundant === true;
@@ -171,59 +116,6 @@ class Campaign {
     return true;
   }
 
-  #producerSockets(): string[] {
-    const producers = this.#replicas().filter(({ name }) => name === "producer");
-    return producers.map(({ sidecar }) => sidecar.socketPath);
-  }
-
-  async check(): Promise<Findings> {
-    await writeFile(join(this.#folder, "project/stop"), "");
-    const sockets = this.#producerSockets();
-    const wrong: string[] = [];
-    await this.#awaitBacklog(sockets).catch((error: unknown) => wrong.push(String(error)));
-    const [socketPath = ""] = sockets;
-    const entries = this.#entries();
-    const findings = await checkHistory({
-      entries,
-      sidecarKills: this.#sidecarKills,
-      retained: await listEnds(sockets),
-      endOf: async (ticket) => endOfItem(await get(socketPath, `/v1/items/${ticket}`)),
-    });
-    const output = readFileSync(join(this.#folder, "up.log"), "utf8").split("\n");
-    wrong.push(...output.filter((line) => /\berror\b|ended \(exit code/i.test(line)));
-    return { counts: findings.counts, wrong: [...wrong, ...findings.wrong] };
-  }
-
-  /** The backlog grows with the number of kills, so only a wait without progress is a failure. */
-  async #awaitBacklog(sockets: readonly string[]): Promise<void> {
-    const entriesBefore = this.#entries().length;
-    try {
-      await this.#awaitEnd(sockets);
-    } catch (error) {
-      if (this.#entries().length === entriesBefore) throw error;
-      await this.#awaitBacklog(sockets);
-    }
-  }
-
-  /** Waits until the producers have all their outcomes, and no queue has an unfinished item. */
-  async #awaitEnd(sockets: readonly string[]): Promise<void> {
-    for (const socketPath of sockets) {
-      const isLast = (it: LogEntry) => it.type === "finished" && it.socketPath === socketPath;
-      const what = "the end of a producer";
-      await eventually(() => this.#entries().some(isLast), { what, intervalMs: 1_000 });
-    }
-    const isEmpty = async (): Promise<boolean> => {
-      for (const [socketPath, demand] of queuesAt(sockets)) {
-        for (const state of ["delayed", "ready", "leased"]) {
-          const page = await get(socketPath, `/v1/demands/${demand}/items?state=${state}`);
-          if (page.items.length > 0) return false;
-        }
-      }
-      return true;
-    };
-    await eventually(isEmpty, { what: "the end of all items", intervalMs: 500 });
-  }
-
   /** `spillway up` restarts a process ever later unless it has lived for some time, so most do. */
   #lifeMs(victim: string): number {
     const isShort = victim !== "producer program" && this.#random.next() < 0.4;
@@ -231,50 +123,9 @@ class Campaign {
       ? 1_000 + 6_000 * this.#random.next()
       : stableUptimeMs + 1_000 * this.#random.next();
   }
-
-  #replicas(): readonly RecordedProgram[] {
-    const record = readRunRecord(stateFoldersIn(this.#folder)[0] ?? "");
-    if (record === undefined) throw new Error("spillway up has ended");
-    return record.programs;
-  }
-
-  #entries(): LogEntry[] {
-    const logs = join(this.#folder, "project/logs");
-    return readdirSync(logs).flatMap((name) => {
-      const lines = readFileSync(join(logs, name), "utf8").split("\n").slice(0, -1);
-      return lines.map((line) => JSON.parse(line) as LogEntry);
-    });
-  }
 }
 
 /** A pid alone may be used again. */
 function keyOf(identity: ProcessIdentity): string {
   return JSON.stringify(identity);
-}
-
-/** With Memory and Disk, a list covers only the pod that is asked. */
-function queuesAt(sockets: readonly string[]): (readonly [socketPath: string, demand: string])[] {
-  return sockets.flatMap((socketPath) => demands.map((demand) => [socketPath, demand] as const));
-}
-
-/** The end of each item that a queue of any pod has. */
-async function listEnds(sockets: readonly string[]): Promise<Map<string, string>> {
-  const ends = new Map<string, string>();
-  for (const [socketPath, demand] of queuesAt(sockets)) {
-    for (let query: string | undefined = ""; query !== undefined; ) {
-      const page = await get(socketPath, `/v1/demands/${demand}/items?limit=1000${query}`);
-      for (const item of page.items) ends.set(item.ticket, endOfItem(item));
-      query = page.next && `&cursor=${encodeURIComponent(page.next)}`;
-    }
-  }
-  return ends;
-}
-
-function endOfItem({ outcome, state, code }: Json): string {
-  return outcome?.result ?? (outcome?.system ?? outcome?.error)?.code ?? state ?? code;
-}
-
-async function get(socketPath: string, path: string): Promise<Json> {
-  const [response] = await once(request({ socketPath, path }).end(), "response");
-  return json(response);
 }

@@ -5,8 +5,8 @@
  * commit, which the clone must have, and so does an empty Redis. They are measured after a minute.
  * Not measured: probes and the control stream. The benchmark `pods` has the memory in a pod.
  */
-import { execFileSync, spawn } from "node:child_process";
-import { mkdtempDisposableSync, readFileSync, symlinkSync } from "node:fs";
+import { spawn } from "node:child_process";
+import { mkdtempDisposableSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -19,6 +19,7 @@ import {
   tierManifest,
 } from "../../support/manifests.ts";
 import { idleCpuTimeUs } from "../cpu-time.ts";
+import { buildRevision } from "../../support/releases.ts";
 import { repository } from "../../support/running-folder.ts";
 import { type BenchRun, ratio } from "../report.ts";
 import { forEachIndex } from "../sessions/load.ts";
@@ -39,8 +40,9 @@ export const runBench: BenchRun = async (size, progress) => {
   const { restMs, rounds, roundMs } = plans[size];
   await using stack = new AsyncDisposableStack();
   progress(`building ${baseline}`);
-  const before = buildBaseline(stack.use(mkdtempDisposableSync(join(tmpdir(), "sw-bench-"))).path);
-  const redis = await startRedis((port, folder) => ["--port", String(port), "--dir", folder]);
+  const folder = stack.use(mkdtempDisposableSync(join(tmpdir(), "sw-bench-"))).path;
+  const before = buildRevision(baseline, folder);
+  const redis = await startRedis((port, data) => ["--port", String(port), "--dir", data]);
   stack.defer(() => redis.close());
   const systems = {
     baseline: await startInstallation(before, stack),
@@ -68,15 +70,6 @@ export const runBench: BenchRun = async (size, progress) => {
   });
   return { rows: figures.rows, ratios };
 };
-
-function buildBaseline(folder: string): string {
-  const archive = join(folder, "sources.tar");
-  execFileSync("git", ["archive", "-o", archive, baseline], { cwd: repository });
-  execFileSync("tar", ["xf", archive], { cwd: folder });
-  symlinkSync(join(repository, "node_modules"), join(folder, "node_modules"));
-  execFileSync(process.execPath, ["tools/bundles.ts"], { cwd: folder });
-  return folder;
-}
 
 async function startInstallation(checkout: string, stack: AsyncDisposableStack): Promise<Pids> {
   const producers = ["web-0", "web-1"];

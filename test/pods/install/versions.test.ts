@@ -1,26 +1,23 @@
 /**
- * An upgrade from the version before, and the way back: first the chart, then the pods. Shared
- * sessions are left out, because that version has another protocol and was never released.
+ * An upgrade from the version before, and the way back: first the chart, then the pods. The part
+ * `upgrade` replaces the sidecars under load, and has the shared sessions.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { sidecarName } from "../../../operator/injection/index.ts";
 import { eventually } from "../../support/eventually.ts";
+import { baseRevision, extractRevision } from "../../support/releases.ts";
 import { top } from "../../tidy/tree.ts";
 import { version, withImage } from "../images.ts";
 import { installChart, optedInNamespace, rolledOut } from "../installed.ts";
-import { kubectl, kubectlAside, openedRig } from "../pod-cluster.ts";
+import { kubectl, openedRig } from "../pod-cluster.ts";
 import { asksDeployment, Producers, worker } from "../producers.ts";
 import { apply, applyPrograms } from "../program-pods.ts";
 import { applyRoute } from "../route.ts";
-import { runProgram } from "../run-program.ts";
 
 vi.setConfig({ testTimeout: 600_000, hookTimeout: 900_000 });
 
-/** Until there is a release: the last commit whose queues ended with their pods. */
-const commitBefore = "3b2f3747cc68d4f1c648781d8165848ba8f08f86";
 const before = "before";
 const namespace = "versions";
 const items = 100;
@@ -30,9 +27,7 @@ const producers = new Producers(namespace);
 const context = mkdtempSync(join(tmpdir(), "spillway-before-"));
 
 function loadVersionBefore(): void {
-  const sources = join(context, "sources.tar");
-  runProgram("git", ["-C", top, "archive", "--output", sources, commitBefore]);
-  runProgram("tar", ["-xf", sources, "-C", context]);
+  extractRevision(baseRevision, context);
   for (const target of ["sidecar", "operator"] as const) {
     withImage(target, (archive) => openedRig().loadImage(archive), { tag: before, context });
   }
@@ -43,20 +38,17 @@ function install(tag: string): void {
   installChart(tags, tag === before ? context : top);
 }
 
-/** Replaces the producer while items wait. @returns the last words of its sidecar. */
-async function replaceProducer(answer: string): Promise<string> {
+/** Replaces the producer while items wait. */
+async function replaceProducer(): Promise<void> {
   const old = producers.pod();
   const tickets = await producers.add(old, items);
   expect(tickets).toHaveLength(items);
-  const log = kubectlAside(["-n", namespace, "logs", "--follow", old, "-c", sidecarName]);
   kubectl(["-n", namespace, "rollout", "restart", "deployment/asks"]);
   rolledOut(namespace, ["asks"]);
-  const said = await log;
   await eventually(() => {
-    expect(producers.look(producers.pod([old]), tickets)).toEqual({ [answer]: items });
+    expect(producers.look(producers.pod([old]), tickets)).toEqual({ ready: items });
     return true;
   }, waiting);
-  return said;
 }
 
 /** The producer that is there has its work done by a worker with the sidecar of now. */
@@ -83,16 +75,14 @@ afterAll(() => {
   installChart();
 });
 
-test("after an upgrade both versions work together, and an old pod's items are lost", async () => {
+test("after an upgrade both versions work together, and a new pod takes over the items", async () => {
   install(version);
   await expectWork();
-  // The old version's tickets do not name their Demand.
-  await replaceProducer("404 UNKNOWN_TICKET");
+  await replaceProducer();
 });
 
-test("after a rollback both versions work together, and a sidecar logs how many items it loses", async () => {
+test("after a rollback both versions work together, and an old pod takes over the items", async () => {
   install(before);
   await expectWork();
-  const lines = (await replaceProducer("421 TICKET_ELSEWHERE")).split("\n");
-  expect(lines.find((it) => it.includes("items are lost"))).toContain(`"items":${items},`);
+  await replaceProducer();
 });

@@ -21,7 +21,7 @@ const namespaces = ["shop", "shop-disks"] as const;
 const [inMemory, onDisks] = namespaces;
 const waiting = { timeoutMs: 240_000, intervalMs: 2_000 };
 const commands = commandsUnder("docs/upgrade.md", "The certificate authority");
-const checkAt = commands.indexOf("spillway check");
+const checkAt = commands.indexOf("npx --no spillway check");
 const sessions = { from: 1_000, to: 1_050 };
 let queueIdOnDisks: number | undefined;
 let ticketsOnDisks: readonly string[] = [];
@@ -30,9 +30,9 @@ const tierIn = (namespace: string) => new SharedTier(namespace, "sessions");
 const webIn = (namespace: string) => new Producers(namespace).pod();
 
 function shell(command: string, mayFail = false): Promise<string> {
-  const spillway = `spillway() { "${process.execPath}" "${top}/dist/cli/main.js" "$@"; }`;
+  const npx = `npx() { shift 2; "${process.execPath}" "${top}/dist/cli/main.js" "$@"; }`;
   const options = { env: shellEnvironment(), timeoutMs: 180_000, mayFail };
-  return runAside("bash", ["-c", `${spillway}; ${command}`], options);
+  return runAside("bash", ["-c", `${npx}; ${command}`], options);
 }
 
 function deployment(name: keyof typeof ends, pod: ProgramPod): object {

@@ -2,16 +2,20 @@ import { readFileSync } from "node:fs";
 import { registerHooks } from "node:module";
 import { fileURLToPath } from "node:url";
 
-/** Damage done on purpose: a piece of source text replaced when its file is loaded. */
-export interface SourceBreak {
-  readonly name: string;
-  /** The checker that has to notice. */
-  readonly checker: string;
+/** A piece of source text, and what replaces it. */
+export interface SourceEdit {
   /** Path of the file in the repository. */
   readonly file: string;
   /** Text that stands exactly once in the file. */
   readonly from: string;
   readonly to: string;
+}
+
+/** Damage done on purpose: a piece of source text replaced when its file is loaded. */
+export interface SourceBreak extends SourceEdit {
+  readonly name: string;
+  /** The checker that has to notice. */
+  readonly checker: string;
   /** Tests begin with this seed, since those before it do not meet the damage. @default 1 */
   readonly firstSeed?: number;
 }
@@ -38,12 +42,15 @@ export function installBreak(damage: SourceBreak): void {
  * The damaged text of the file.
  * @throws {Error} when `from` does not stand exactly once in it.
  */
-export function brokenSource(damage: SourceBreak): string {
-  const source = readFileSync(fileURLToPath(new URL(damage.file, root)), "utf8");
+export function brokenSource(
+  damage: SourceEdit,
+  source = readFileSync(fileURLToPath(new URL(damage.file, root)), "utf8"),
+): string {
   const parts = source.split(damage.from);
   if (parts.length !== 2) {
     throw new Error(
-      `break ${damage.name}: its text stands ${String(parts.length - 1)} times in ${damage.file}`,
+      `the text of a break, ${JSON.stringify(damage.from)}, ` +
+        `stands ${String(parts.length - 1)} times in ${damage.file}`,
     );
   }
   return parts.join(damage.to);

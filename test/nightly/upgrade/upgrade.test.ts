@@ -1,0 +1,65 @@
+/**
+ * Upgrades from the commit that test/upgrade-base.txt names to this checkout, and back. Each break
+ * changes the writer and the reader of a format alike, so that only two versions can disagree.
+ */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { baseRevision, buildEdited, buildRevision } from "../../support/releases.ts";
+import { repository as head } from "../../support/running-folder.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+import { rollQueues } from "./rolling-queues.ts";
+import { rollSessions } from "./rolling-sessions.ts";
+
+vi.setConfig({ testTimeout: 600_000, hookTimeout: 600_000 });
+
+const base = mkdtempSync(join(tmpdir(), "spillway-base-"));
+beforeAll(() => void buildRevision(baseRevision, base));
+afterAll(() => rmSync(base, { recursive: true }));
+
+describe("an upgrade and a rollback under load", () => {
+  test("lose and double no item", async () => {
+    expect(await rollQueues([base, head, base])).toEqual([]);
+  });
+
+  test("sign nobody out", async () => {
+    expect(await rollSessions([base, head, base], 3)).toEqual([]);
+  });
+
+  test("sign nobody out if only the disk of one relief process has the sessions", async () => {
+    expect(await rollSessions([base, head, base], 1)).toEqual([]);
+  });
+});
+
+describe("the test notices", () => {
+  test("a field of a message that gets another number", async () => {
+    const file = "proto/gen/codecs/work-work.ts";
+    const edits = [
+      { file, from: "to.bytes(18, it.result)", to: "to.bytes(122, it.result)" },
+      { file, from: "case 18: it.result =", to: "case 122: it.result =" },
+    ];
+    const wrong = await rollQueues([base, buildEdited(edits, temporaryFolder())], 1);
+    expect(wrong).toContainEqual(expect.stringMatching(/^disk\/.* INVALID_RESULT/));
+  });
+
+  test("a write-ahead log with another checksum", async () => {
+    const edit = {
+      file: "sidecar/work/log/log-frames.ts",
+      from: 'import { crc32 } from "node:zlib";',
+      to: 'import * as zlib from "node:zlib"; const crc32 = (it: Buffer) => zlib.crc32(it, 1);',
+    };
+    const wrong = await rollQueues([base, buildEdited([edit], temporaryFolder())], 1);
+    expect(wrong).toContainEqual(expect.stringMatching(/^disk\/.* QUEUE_LOST/));
+  });
+
+  test("session records with another layout and the same version", async () => {
+    const edit = {
+      file: "sidecar/sessions/store/record-bytes.ts",
+      from: "expiresAt: 24,\n  hardExpiresAt: 32,\n  ttl: 40,",
+      to: "expiresAt: 40,\n  hardExpiresAt: 32,\n  ttl: 24,",
+    };
+    const wrong = await rollSessions([base, buildEdited([edit], temporaryFolder())], 1);
+    expect(wrong).toContainEqual(expect.stringContaining("read no session instead of"));
+  });
+});
