@@ -13,6 +13,9 @@ import {
 } from "./sizes.ts";
 import { TableError, tableLimits, ways } from "./table-limits.ts";
 
+/** The version of the whole file format. */
+export const layoutVersion = 5;
+
 /** The requested size of a table. */
 export interface TableRequest {
   /** The minimum capacity, 1 … 67,108,864. */

@@ -6,8 +6,15 @@
  * Every later layout must keep the mark, the version, the state and the seed where they are. By
  * them a sidecar retires the table of another release, and an SDK computes handles beside one.
  */
-import { type Geometry, geometryOf, layoutOf, requestOf, type TableRequest } from "./geometry.ts";
-import { headerBytes, layoutVersion } from "./sizes.ts";
+import {
+  type Geometry,
+  geometryOf,
+  layoutOf,
+  layoutVersion,
+  requestOf,
+  type TableRequest,
+} from "./geometry.ts";
+import { headerBytes } from "./sizes.ts";
 import { geometryLimits, ways } from "./table-limits.ts";
 import type { HashSeed } from "./half-sip-hash.ts";
 import type { TableMemory } from "./table-memory.ts";

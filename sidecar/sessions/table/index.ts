@@ -16,10 +16,11 @@ export {
   geometryOf,
   type Layout,
   layoutOf,
+  layoutVersion,
   requestOf,
   type TableRequest,
 } from "./geometry.ts";
-export { cacheWords, headerBytes, layoutVersion, processSlots, slotHeaderBytes } from "./sizes.ts";
+export { cacheWords, headerBytes, processSlots, slotHeaderBytes } from "./sizes.ts";
 export type { HashSeed } from "./half-sip-hash.ts";
 export {
   isFrozen,

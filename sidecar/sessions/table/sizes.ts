@@ -21,6 +21,3 @@ export const cacheWords = {
   /** 4 bytes each, one for each partition of the ring. */
   grants: 1_024,
 } as const;
-
-/** The version of the whole file format. */
-export const layoutVersion = 5;

@@ -15,7 +15,7 @@ const ids = idsOf("ann", 50);
 
 beforeAll(() => {
   const [from, to] = [`layoutVersion = ${layoutVersion}`, `layoutVersion = ${layoutVersion + 1}`];
-  buildEdited([{ file: "sidecar/sessions/table/sizes.ts", from, to }], releases.newer);
+  buildEdited([{ file: "sidecar/sessions/table/geometry.ts", from, to }], releases.newer);
 });
 afterAll(() => rmSync(releases.newer, { recursive: true }));
 
