@@ -6,8 +6,8 @@
 /** The command runs TypeScript programs, and is tested with this version only. */
 export const commandNodeVersion = "24";
 
-/** It is the first version with `registerHooks`, which loads the WebTransport package. */
-export const libraryNodeVersion = "22.15";
+/** It is the first version with `process.threadCpuUsage`. */
+export const libraryNodeVersion = "22.19";
 
 /**
  * @param version in the format of `process.versions.node`.

@@ -7,6 +7,7 @@ import {
   startExpress,
   startFastify,
   type TestAppOptions,
+  type TestSession,
 } from "../support/session-apps.ts";
 import { eventually } from "../support/eventually.ts";
 import { shmTable } from "../support/shm-folder.ts";
@@ -39,6 +40,14 @@ const routes: Routes = {
   "/sign-out": (session) => session.destroy(),
   "/me": ({ data }) => ({ user: data.user, note: data.note, color: data.color }),
 };
+
+/** Fastify demands an error for the save of a session that has ended. @returns its code. */
+function saveLate(session: TestSession): Promise<unknown> {
+  return session.save().catch(({ code }: { code?: unknown }) => {
+    expect(code).toBe("ENOENT");
+    return code;
+  });
+}
 
 describe.each([
   ["express-session", startExpress],
@@ -75,7 +84,7 @@ describe.each([
       "/writes": async (session) => {
         await writes.here();
         session.data.note = "late";
-        await session.save();
+        await saveLate(session);
       },
       "/reads": () => reads.here(),
     };
@@ -181,7 +190,7 @@ describe.each([
   test("keep the data that the program copies over when their id is regenerated", async () => {
     const { get } = await signedIn({
       "/again": async (session) => {
-        const members = Object.entries(session.data).filter(([name]) => name !== "cookie");
+        const members = Object.entries(session.data).filter(([name]) => !/^(cookie|__)/.test(name));
         await session.renew();
         Object.assign(session.data, Object.fromEntries(members));
       },
@@ -190,19 +199,44 @@ describe.each([
     expect(await get("/me")).toEqual({ user: "ann" });
   });
 
-  test("are deleted under the old id on regeneration, even if just saved", async () => {
-    const { sessions, id, get } = await signedIn({
-      "/twice": async (session) => {
-        await session.renew();
-        session.data.note = "saved";
-        await session.save();
-        const { id: first } = session;
-        await session.renew();
-        return first;
-      },
+  test.each([false, true])(
+    "are not reached by the old cookie or a request in flight after regeneration: compareAndSet %s",
+    async (compareAndSet) => {
+      const held = new Held();
+      const more: Routes = {
+        "/note": (session) => void (session.data.note = "planted"),
+        "/writes": async (session) => {
+          await held.here();
+          session.data.note = "late";
+          await saveLate(session);
+        },
+      };
+      const url = await start({ sessions: opened(), compareAndSet }, { ...routes, ...more });
+      const victim = new Browser();
+      await victim.get(`${url}/note`);
+      const [attacker, late] = [victim.copy(), victim.copy().get(`${url}/writes`)];
+      await held.arrived.promise;
+      await victim.get(`${url}/sign-in`);
+      held.mayGoOn.resolve();
+      await late;
+      expect(await attacker.get(`${url}/me`)).toEqual({});
+      expect(await victim.get(`${url}/me`)).toEqual({ user: "ann" });
+    },
+  );
+
+  test("are as old as their sign-in, so an earlier revocation does not end them", async () => {
+    vi.useFakeTimers({ toFake: ["Date"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const { sessions, get } = await signedIn({
+      "/anonymous": ({ data }) => void delete data.user,
     });
-    const saved = String(await get("/twice"));
-    expect([await sessions.get(id), await sessions.get(saved)]).toEqual([undefined, undefined]);
+    await get("/anonymous");
+    vi.setSystemTime(Date.now() + 1_000);
+    await sessions.revoke({ tag: "ann" });
+    vi.setSystemTime(Date.now() + 1_000);
+    await get("/sign-in");
+    expect(await get("/me")).toEqual({ user: "ann" });
+    expect(await sessions.list({ tag: "ann" })).toMatchObject([{ createdAtMs: Date.now() }]);
   });
 
   test("get a new id if the cookie names a deleted session (no session fixation)", async () => {
@@ -254,7 +288,8 @@ describe.each([
       "/end": ({ data }) => data.cookie.expires,
     });
     const cookie = { originalMaxAge: minuteMs, expires: "2001-01-01T00:00:00.000Z" };
-    await sessions.set(id, JSON.stringify({ cookie, user: "ann" }), { ttlMs: minuteMs });
+    const stored: object = JSON.parse(String(await sessions.get(id)));
+    await sessions.set(id, JSON.stringify({ ...stored, cookie }), { ttlMs: minuteMs });
     expect(await get("/me")).toEqual({ user: "ann" });
     expect(Date.parse(String(await get("/end")))).toBeGreaterThan(Date.now());
   });
@@ -282,20 +317,27 @@ describe.each([
   });
 });
 
-test("a regenerated session that gets its old id back is refused with advice", async () => {
+test("a save of Fastify does not replace a generation that begins after its check", async () => {
+  const sessions = opened();
+  const next = JSON.stringify({ cookie: {}, __fastifySessionMetadata: { generation: "next" } });
   const url = await startFastify(
-    { sessions: opened() },
+    { sessions },
     {
-      "/cart": ({ data }) => void (data.note = "3 books"),
-      "/sign-in": async (session) => {
-        // The framework keeps the id as a member too, which is copied with all others.
-        const before = { ...session.data };
-        await session.renew();
-        Object.assign(session.data, before, { user: "ann" });
+      "/start": (session) => ((session.data.note = "first"), session.id),
+      "/late": (session) => {
+        const get = sessions.get.bind(sessions);
+        vi.spyOn(sessions, "get").mockImplementationOnce(async (id) => {
+          const checked = await get(id);
+          await sessions.set(id, next);
+          return checked;
+        });
+        session.data.note = "late";
+        return saveLate(session);
       },
     },
   );
   const browser = new Browser();
-  await browser.get(`${url}/cart`);
-  await expect(browser.get(`${url}/sign-in`)).rejects.toThrow(/^500.*regenerate/);
+  const id = String(await browser.get(`${url}/start`));
+  expect(await browser.get(`${url}/late`)).toBe("ENOENT");
+  expect(String(await sessions.get(id))).toBe(next);
 });

@@ -14,7 +14,13 @@ import { Browser } from "../support/session-apps.ts";
 import { shmTable } from "../support/shm-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 
-const cwd = usersFolder(["express", "express-session", "@fastify/cookie", "@fastify/session"]);
+const cwd = usersFolder([
+  "express",
+  "express-session",
+  "fastify",
+  "@fastify/cookie",
+  "@fastify/session",
+]);
 const page = readFileSync(join(repository, "docs/sessions.md"), "utf8");
 const programs = blocksOf(page).filter(({ language }) => language === "ts");
 

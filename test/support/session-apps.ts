@@ -38,7 +38,7 @@ export interface TestSession {
   readonly data: SessionFields & {
     readonly cookie: { maxAge?: number | undefined; expires?: Date | null | undefined };
   };
-  /** A new one under a new id, as at a sign-in. */
+  /** Makes a new one, as at a sign-in. Fastify keeps the id, and counts generations. */
   renew(): Promise<void>;
   save(): Promise<void>;
   reload(): Promise<void>;
@@ -123,7 +123,7 @@ export const startFastify: StartApp = async ({ maxAge, ...options }, routes) => 
 function ofFastify(request: FastifyRequest): TestSession {
   return {
     get id() {
-      return request.session.sessionId;
+      return request.session.sessionStoreId;
     },
     get data() {
       return request.session;
@@ -138,6 +138,13 @@ function ofFastify(request: FastifyRequest): TestSession {
 /** Stores the session cookie, and sends it to every replica of the application. */
 export class Browser {
   #cookie = "";
+
+  /** @returns another browser, with the cookie that this one has now. */
+  copy(): Browser {
+    const other = new Browser();
+    other.#cookie = this.#cookie;
+    return other;
+  }
 
   /** @returns the parsed JSON body. @throws as `text`. */
   async get(url: string): Promise<unknown> {

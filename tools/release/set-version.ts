@@ -27,5 +27,7 @@ export function filesAtVersion(from: string, to: string): SourceFile[] {
 if (import.meta.main) {
   const { npm_old_version: from = "", npm_new_version: to = "" } = process.env;
   for (const { path, text } of filesAtVersion(from, to)) writeFileSync(join(top, path), text);
+  // From now on, upgrades are tested from this release.
+  writeFileSync(join(top, "test/upgrade-base.txt"), `v${to}\n`);
   execFileSync("git", ["add", "--update"], { cwd: top });
 }

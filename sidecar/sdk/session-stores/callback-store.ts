@@ -32,6 +32,20 @@ export interface SpillwayStoreOptions<Data> {
 /** Called once, with an error or with nothing. */
 export type Done = (error?: unknown) => void;
 
+/** A framework may keep a session's id when it regenerates it, and count generations instead. */
+export interface Generation {
+  /** Whether a stored session is of the generation that the request has read. */
+  readonly matches: (stored: object) => boolean;
+  /** Whether this save begins the next generation. */
+  readonly isEnding: boolean;
+}
+
+interface Write {
+  readonly value: string;
+  readonly options: SetOptions;
+  readonly generation: Generation | undefined;
+}
+
 /** After the last of these checks a save has no condition, so that contention refuses none. */
 const maxTagChecks = 4;
 
@@ -92,6 +106,11 @@ export class CallbackStore<Data extends SessionData> {
     );
   }
 
+  /** Writes like `set`, but fails with `ENOENT` unless the stored session is of the generation. */
+  protected setIn(generation: Generation, id: string, session: Data, callback: Done): void {
+    callBack(this.#save(id, session, generation), callback);
+  }
+
   /**
    * The reads of one tick of the event loop begin together. A busy server then parses all its
    * requests, and then runs all their handlers, which took a fifth less CPU time than alternating.
@@ -110,9 +129,8 @@ export class CallbackStore<Data extends SessionData> {
     return session;
   }
 
-  async #save(id: string, session: Data): Promise<void> {
+  async #save(id: string, session: Data, generation?: Generation): Promise<void> {
     const origin = originOf(session, id);
-    if (origin.isCopied) throw copiedId();
     // Serialize it now, because the request may continue to change it.
     const value = JSON.stringify(session);
     const snapshot = snapshotSession(session);
@@ -122,33 +140,41 @@ export class CallbackStore<Data extends SessionData> {
       tags,
     };
     await origin.runInOrder(async () => {
+      if (generation !== undefined) await this.#enter(generation, origin);
       const isSameCookie = origin.snapshot?.cookie === snapshot.cookie;
       // Frameworks also save sessions that were only read. Writing those would undo others'
       // changes.
       if (origin.snapshot?.members === snapshot.members && (isSameCookie || !this.#isStrict)) {
         await this.#extend(origin, session.cookie, isSameCookie);
       } else {
-        await this.#write(origin, session, value, options);
+        await this.#write(origin, session, { value, options, generation });
       }
       origin.value = value;
       origin.snapshot = snapshot;
     });
   }
 
-  async #write(origin: Origin, session: Data, value: string, options: SetOptions): Promise<void> {
+  /** The next generation is a new session, so that its age and its revocations start afresh. */
+  async #enter(generation: Generation, origin: Origin): Promise<void> {
+    if (!isOf(generation, await this.#sessions.get(origin.id))) throw ended();
+    if (!generation.isEnding) return;
+    if (!(await this.#sessions.delete(origin.id))) throw ended();
+    origin.version = undefined;
+  }
+
+  async #write(origin: Origin, session: Data, write: Write): Promise<void> {
     const { id, version } = origin;
+    const { value, options, generation } = write;
     if (version === undefined) {
       origin.version = await this.#sessions.set(id, value, options);
-    } else if (this.#isStrict) {
-      const written = await this.#sessions.compareAndSet(id, version, value, options);
-      if (written !== undefined) origin.version = written;
-      else if ((await this.#sessions.get(id)) !== undefined) throw conflict();
-    } else if ((options.tags ?? []).length === 0) {
+    } else if (!this.#isStrict && generation === undefined && (options.tags ?? []).length === 0) {
       await this.#sessions.replace(id, value, options);
     } else {
       const written = await this.#sessions.compareAndSet(id, version, value, options);
       if (written !== undefined) origin.version = written;
-      else await this.#writeUnlessSignedOut(origin, session, value, options);
+      else if (!this.#isStrict) await this.#writeUnlessSignedOut(origin, session, write);
+      else if ((await this.#sessions.get(id)) !== undefined) throw conflict();
+      else if (generation !== undefined) throw ended();
     }
   }
 
@@ -156,7 +182,8 @@ export class CallbackStore<Data extends SessionData> {
    * Replaces a session that another request has saved, unless that took away a tag that this one
    * has read and still has. A revocation of that tag could not have found the session since.
    */
-  async #writeUnlessSignedOut(origin: Origin, session: Data, value: string, options: SetOptions) {
+  async #writeUnlessSignedOut(origin: Origin, session: Data, write: Write): Promise<void> {
+    const { value, options, generation } = write;
     const tagsIn = (json: Buffer | string | undefined): readonly string[] | undefined => {
       const data = json === undefined ? undefined : parseSession<Data>(Buffer.from(json));
       // `tagsOf` may call methods of the framework's session.
@@ -164,11 +191,21 @@ export class CallbackStore<Data extends SessionData> {
       return data && this.#options.tagsOf?.(data);
     };
     const carried = tagsIn(origin.value)?.filter((tag) => options.tags?.includes(tag)) ?? [];
+    const isSignedOut = (json: Buffer | undefined): boolean => {
+      const tags = tagsIn(json);
+      return carried.some((tag) => tags?.includes(tag) !== true);
+    };
     const { id } = origin;
+    if (generation !== undefined) {
+      // A write without a condition could replace the next generation.
+      const change = (json: Buffer | undefined): string | undefined =>
+        isOf(generation, json) && !isSignedOut(json) ? value : undefined;
+      if (!isOf(generation, await this.#sessions.update(id, change, options))) throw ended();
+      return;
+    }
     for (let attempt = 0; attempt < maxTagChecks; attempt += 1) {
       const entry = await this.#sessions.getEntry(id);
-      const tags = tagsIn(entry?.value);
-      if (entry === undefined || carried.some((tag) => tags?.includes(tag) !== true)) return;
+      if (entry === undefined || isSignedOut(entry.value)) return;
       if (attempt === maxTagChecks - 1) break;
       const written = await this.#sessions.compareAndSet(id, entry.version, value, options);
       if (written !== undefined) return;
@@ -217,12 +254,15 @@ function callBack<T>(
     });
 }
 
-function copiedId(): SdkError {
-  return new SdkError(
-    "SESSION_CONFLICT",
-    "sessions: this session was renewed, and then got the id of the one before it back, because the " +
-      'program copied all members. Copy only your own, such as by regenerate(["cart"])',
-  );
+function isOf(generation: Generation, json: Buffer | undefined): boolean {
+  const stored = json && parseSession(json);
+  return stored !== undefined && generation.matches(stored);
+}
+
+/** @fastify/session demands this code. It then clears the cookie. */
+function ended(): Error {
+  const message = "sessions: the session has ended, or another request has regenerated it";
+  return Object.assign(new Error(message), { code: "ENOENT" });
 }
 
 function conflict(): SdkError {

@@ -21,11 +21,6 @@ export class Origin {
   value: Buffer | string | undefined;
   /** The session's contents at that time. */
   snapshot: SessionSnapshot | undefined;
-  /**
-   * Whether the program copied all properties of this session into another one, including the
-   * framework's hidden id.
-   */
-  isCopied = false;
   /** The cookie's expiry when this request read the session. */
   expiry: ExpiryAtRead | undefined;
   /** The last operation, while it is in flight. */
@@ -69,17 +64,8 @@ export function originOf(session: object, id: string): Origin {
   const found: unknown = Reflect.get(session, originKey);
   if (found instanceof Origin && found.id === id) return found;
   const origin = new Origin(id);
-  // Copying another session overwrites this property, which is the only sign that its id was copied
-  // too.
-  let current: unknown = origin;
-  Reflect.defineProperty(session, originKey, {
-    configurable: true,
-    enumerable: true,
-    get: () => current,
-    set: (other: unknown) => {
-      if (other instanceof Origin) other.isCopied = true;
-      current = other;
-    },
-  });
+  // A program that copies all properties of an earlier session must not replace it.
+  const property = { configurable: true, enumerable: true, get: () => origin, set() {} };
+  Reflect.defineProperty(session, originKey, property);
   return origin;
 }
