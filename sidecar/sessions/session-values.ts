@@ -22,6 +22,8 @@ export interface SessionToWrite {
   readonly ttlMs?: number;
   /** The absolute timeout. Absent: as before, or the tier's for a new session. */
   readonly maxAgeMs?: number;
+  /** As in the message `WriteSession`. */
+  readonly renew?: boolean;
   /**
    * The tags by which the session can be revoked, such as its user: 0 … 4, each 1 … 255 bytes of
    * UTF-8. Absent: as before, or none for a new session.

@@ -224,19 +224,19 @@ describe.each([
     },
   );
 
-  test("are as old as their sign-in, so an earlier revocation does not end them", async () => {
+  test("start their maximum age again at sign-in", async () => {
     vi.useFakeTimers({ toFake: ["Date"] });
     onTestFinished(() => void vi.useRealTimers());
-    const { sessions, get } = await signedIn({
-      "/anonymous": ({ data }) => void delete data.user,
+    const sessions = new SessionCacheManager({
+      table: shmTable(),
+      create: true,
+      maxAgeMs: minuteMs,
     });
-    await get("/anonymous");
-    vi.setSystemTime(Date.now() + 1_000);
-    await sessions.revoke({ tag: "ann" });
-    vi.setSystemTime(Date.now() + 1_000);
-    await get("/sign-in");
-    expect(await get("/me")).toEqual({ user: "ann" });
-    expect(await sessions.list({ tag: "ann" })).toMatchObject([{ createdAtMs: Date.now() }]);
+    onTestFinished(() => sessions.close());
+    const { get } = await signedIn({}, { sessions });
+    vi.setSystemTime(Date.now() + 0.75 * minuteMs);
+    const id = String(await get("/sign-in"));
+    expect(((await sessions.getEntry(id))?.ttlMs ?? 0) / minuteMs).toBeCloseTo(1, 1);
   });
 
   test("get a new id if the cookie names a deleted session (no session fixation)", async () => {
@@ -317,27 +317,29 @@ describe.each([
   });
 });
 
-test("a save of Fastify does not replace a generation that begins after its check", async () => {
-  const sessions = opened();
+describe.each(["save", "renew"] as const)("when Fastify has checked a session for a %s", (call) => {
   const next = JSON.stringify({ cookie: {}, __fastifySessionMetadata: { generation: "next" } });
-  const url = await startFastify(
-    { sessions },
-    {
-      "/start": (session) => ((session.data.note = "first"), session.id),
-      "/late": (session) => {
-        const get = sessions.get.bind(sessions);
-        vi.spyOn(sessions, "get").mockImplementationOnce(async (id) => {
-          const checked = await get(id);
-          await sessions.set(id, next);
-          return checked;
-        });
-        session.data.note = "late";
-        return saveLate(session);
-      },
-    },
-  );
-  const browser = new Browser();
-  const id = String(await browser.get(`${url}/start`));
-  expect(await browser.get(`${url}/late`)).toBe("ENOENT");
-  expect(String(await sessions.get(id))).toBe(next);
+
+  test.each([
+    ["the next generation", (it: SessionCacheManager, id: string) => it.set(id, next), next],
+    ["a sign-out", (it: SessionCacheManager, id: string) => it.delete(id), undefined],
+    ["a revocation", (it: SessionCacheManager) => it.revoke({ tag: "ann" }), undefined],
+  ])("%s that comes before the write stays", async (_what, intervene, left) => {
+    const sessions = opened();
+    const late: Routes[string] = (session) => {
+      const getEntry = sessions.getEntry.bind(sessions);
+      vi.spyOn(sessions, "getEntry").mockImplementationOnce(async (id) => {
+        const checked = await getEntry(id);
+        await intervene(sessions, id);
+        return checked;
+      });
+      session.data.note = "late";
+      return session[call]().catch(({ code }: { code?: unknown }) => code);
+    };
+    const url = await startFastify({ sessions }, { ...routes, "/late": late });
+    const browser = new Browser();
+    const id = String(await browser.get(`${url}/sign-in`));
+    expect(await browser.get(`${url}/late`)).toBe("ENOENT");
+    expect((await sessions.get(id))?.toString()).toBe(left);
+  });
 });

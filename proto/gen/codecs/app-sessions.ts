@@ -69,6 +69,7 @@ export function readOpenSessions(from: WireReader, end: number): pb.OpenSessions
 
 export function writeWriteSession(to: WireWriter, it: Init<pb.WriteSession>): number {
   const end = to.size;
+  if (it.renew !== undefined && it.renew !== false) to.bool(64, it.renew);
   if (it.condition?.case === "ifExists") to.bool(56, it.condition.value);
   if (it.condition?.case === "ifVersion") to.string(50, it.condition.value);
   if (it.tags !== undefined) to.uint32(42, writeSessionTags(to, it.tags));
@@ -80,8 +81,8 @@ export function writeWriteSession(to: WireWriter, it: Init<pb.WriteSession>): nu
 }
 
 export function readWriteSession(from: WireReader, end: number): pb.WriteSession {
-  from.count(6);
-  const it: pb.WriteSession = { $typeName: "spillway.app.v1.WriteSession", id: "", value: noBytes, ttlMs: undefined, maxAgeMs: undefined, tags: undefined, condition: noCase };
+  from.count(7);
+  const it: pb.WriteSession = { $typeName: "spillway.app.v1.WriteSession", id: "", value: noBytes, ttlMs: undefined, maxAgeMs: undefined, tags: undefined, condition: noCase, renew: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.id = from.string(); break;
     case 18: it.value = from.bytes(); break;
@@ -90,6 +91,7 @@ export function readWriteSession(from: WireReader, end: number): pb.WriteSession
     case 42: it.tags = readSessionTags(from, from.end()); break;
     case 50: it.condition = { case: "ifVersion", value: from.string() }; break;
     case 56: it.condition = { case: "ifExists", value: from.bool() }; break;
+    case 64: it.renew = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

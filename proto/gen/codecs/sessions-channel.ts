@@ -138,6 +138,7 @@ export function readPeek(from: WireReader, end: number): pb.Peek {
 
 export function writeWrite(to: WireWriter, it: Init<pb.Write>): number {
   const end = to.size;
+  if (it.renew !== undefined && it.renew !== false) to.bool(88, it.renew);
   if (it.isInternal !== undefined && it.isInternal !== false) to.bool(80, it.isInternal);
   if (it.ifReserved !== undefined && it.ifReserved !== false) to.bool(72, it.ifReserved);
   for (let at = it.prefixes?.length ?? 0; at-- > 0; ) to.string(66, it.prefixes![at]!);
@@ -152,8 +153,8 @@ export function writeWrite(to: WireWriter, it: Init<pb.Write>): number {
 }
 
 export function readWrite(from: WireReader, end: number): pb.Write {
-  from.count(10);
-  const it: pb.Write = { $typeName: "spillway.sessions.v1.Write", key: "", value: noBytes, ttlMs: undefined, maxAgeMs: undefined, expected: undefined, tags: [], setsTags: false, prefixes: [], ifReserved: false, isInternal: false };
+  from.count(11);
+  const it: pb.Write = { $typeName: "spillway.sessions.v1.Write", key: "", value: noBytes, ttlMs: undefined, maxAgeMs: undefined, expected: undefined, tags: [], setsTags: false, prefixes: [], ifReserved: false, isInternal: false, renew: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.key = from.string(); break;
     case 18: it.value = from.bytes(); break;
@@ -165,6 +166,7 @@ export function readWrite(from: WireReader, end: number): pb.Write {
     case 66: it.prefixes.push(from.string()); break;
     case 72: it.ifReserved = from.bool(); break;
     case 80: it.isInternal = from.bool(); break;
+    case 88: it.renew = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

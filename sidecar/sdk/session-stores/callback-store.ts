@@ -1,4 +1,5 @@
 import { setImmediate } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import { SdkError, type SessionCacheManager, type SetOptions } from "../index.ts";
 import { markAsRead, type Origin, originOf } from "./origin.ts";
 import {
@@ -48,6 +49,8 @@ interface Write {
 
 /** After the last of these checks a save has no condition, so that contention refuses none. */
 const maxTagChecks = 4;
+/** Each failed attempt means that another request has saved the session. */
+const maxGenerationAttempts = 1_000;
 
 /** The default callback, because frameworks allow callers to omit theirs. */
 const noop = (): void => undefined;
@@ -138,6 +141,7 @@ export class CallbackStore<Data extends SessionData> {
     const options = {
       ...cookieTtl(session.cookie, origin.expiry ?? this.#newCookieExpiry),
       tags,
+      renew: generation?.isEnding,
     };
     await origin.runInOrder(async () => {
       if (generation !== undefined) await this.#enter(generation, origin);
@@ -154,12 +158,11 @@ export class CallbackStore<Data extends SessionData> {
     });
   }
 
-  /** The next generation is a new session, so that its age and its revocations start afresh. */
+  /** A regenerated session has not been read, so its write is conditional on this read. */
   async #enter(generation: Generation, origin: Origin): Promise<void> {
-    if (!isOf(generation, await this.#sessions.get(origin.id))) throw ended();
-    if (!generation.isEnding) return;
-    if (!(await this.#sessions.delete(origin.id))) throw ended();
-    origin.version = undefined;
+    const entry = await this.#sessions.getEntry(origin.id);
+    if (entry === undefined || !isOf(generation, entry.value)) throw ended();
+    if (generation.isEnding || origin.version === undefined) origin.version = entry.version;
   }
 
   async #write(origin: Origin, session: Data, write: Write): Promise<void> {
@@ -172,7 +175,8 @@ export class CallbackStore<Data extends SessionData> {
     } else {
       const written = await this.#sessions.compareAndSet(id, version, value, options);
       if (written !== undefined) origin.version = written;
-      else if (!this.#isStrict) await this.#writeUnlessSignedOut(origin, session, write);
+      else if (!this.#isStrict || options.renew)
+        await this.#writeUnlessSignedOut(origin, session, write);
       else if ((await this.#sessions.get(id)) !== undefined) throw conflict();
       else if (generation !== undefined) throw ended();
     }
@@ -191,25 +195,25 @@ export class CallbackStore<Data extends SessionData> {
       return data && this.#options.tagsOf?.(data);
     };
     const carried = tagsIn(origin.value)?.filter((tag) => options.tags?.includes(tag)) ?? [];
-    const isSignedOut = (json: Buffer | undefined): boolean => {
-      const tags = tagsIn(json);
-      return carried.some((tag) => tags?.includes(tag) !== true);
-    };
     const { id } = origin;
-    if (generation !== undefined) {
-      // A write without a condition could replace the next generation.
-      const change = (json: Buffer | undefined): string | undefined =>
-        isOf(generation, json) && !isSignedOut(json) ? value : undefined;
-      if (!isOf(generation, await this.#sessions.update(id, change, options))) throw ended();
+    let tried = origin.version;
+    // A write without a condition could replace the next generation.
+    const maxAttempts = generation === undefined ? maxTagChecks : maxGenerationAttempts;
+    for (let attempt = 1; ; attempt += 1) {
+      const entry = await this.#sessions.getEntry(id);
+      // If the version that was refused is still there, a revocation has barred one of the tags.
+      const isBarred = isDeepStrictEqual(entry?.version, tried);
+      if (generation !== undefined && (isBarred || !isOf(generation, entry?.value))) throw ended();
+      const tags = tagsIn(entry?.value);
+      if (entry === undefined || carried.some((tag) => tags?.includes(tag) !== true)) return;
+      if (attempt === maxAttempts) break;
+      tried = entry.version;
+      const written = await this.#sessions.compareAndSet(id, tried, value, options);
+      if (written === undefined) continue;
+      origin.version = written;
       return;
     }
-    for (let attempt = 0; attempt < maxTagChecks; attempt += 1) {
-      const entry = await this.#sessions.getEntry(id);
-      if (entry === undefined || isSignedOut(entry.value)) return;
-      if (attempt === maxTagChecks - 1) break;
-      const written = await this.#sessions.compareAndSet(id, entry.version, value, options);
-      if (written !== undefined) return;
-    }
+    if (generation !== undefined) throw conflict();
     await this.#sessions.replace(id, value, options);
   }
 

@@ -21,6 +21,13 @@ export interface SetOptions {
    * @default as before, or for a new session none
    */
   readonly tags?: readonly string[];
+  /**
+   * The session starts afresh under its id, as at a sign-in: `maxAgeMs` starts again, and the tags
+   * that it has had are forgotten. A new id is safer, because here only your `compareAndSet` stops
+   * a late save of the earlier value.
+   * @default false
+   */
+  readonly renew?: boolean;
 }
 
 /** Which sessions are listed. */
@@ -31,7 +38,7 @@ export interface ListOptions {
   readonly values?: boolean;
 }
 
-const setOptionNames = { ttlMs: true, maxAgeMs: true, tags: true } as const;
+const setOptionNames = { ttlMs: true, maxAgeMs: true, tags: true, renew: true } as const;
 
 /** For a write or a touch. @throws {SdkError} `INVALID_OPTION`. */
 export function checkSetOptions(options: SetOptions): void {

@@ -141,7 +141,7 @@ export class SharedSessions implements ManagedSessions {
   async set(
     id: string,
     { value, expected }: SessionWrite,
-    { ttlMs, maxAgeMs, tags }: SetOptions,
+    { ttlMs, maxAgeMs, tags, renew }: SetOptions,
   ): Promise<WrittenSession | typeof conflict> {
     this.#checkWritable();
     this.#withTable((table) => {
@@ -155,6 +155,7 @@ export class SharedSessions implements ManagedSessions {
       // Untyped programs may pass null.
       tags: tags ? { tags: [...tags] } : undefined,
       condition: conditionOf(expected),
+      renew: renew === true,
     };
     const response = await this.#client.change(id, { case: "write", value: write }, callTimeoutMs);
     if (codeOf(response) === "VERSION_CONFLICT") return conflict;

@@ -174,7 +174,7 @@ export class SharedTier implements TierSessions {
     session: SessionToWrite,
     ifReserved = false,
   ): Promise<Result<{ readonly version: string; readonly created: boolean }>> {
-    const { value, tags, expected, ttlMs, maxAgeMs } = session;
+    const { value, tags, expected, ttlMs, maxAgeMs, renew } = session;
     const checked = await this.#host.run((table, lifetime) => {
       table.checkSession(id, value, tags ?? []);
       // Refuses one that would outlive the tier's sessions.
@@ -191,6 +191,7 @@ export class SharedTier implements TierSessions {
       value,
       ttlMs,
       maxAgeMs,
+      renew,
       tags: tags?.map((tag) => this.#tagOf(tag)),
       expected: expectedStamp(expected),
       prefixes: this.#redis && this.keys.prefixesOf(0, id),

@@ -49,6 +49,8 @@ export interface RecordToWrite {
   readonly tags?: readonly string[] | undefined;
   /** `noStamp`: only if there is no session. `anyStamp`: only if there is one. */
   readonly expected?: Stamp | undefined;
+  /** The hard expiry starts again, and no tag is retained. See retained-tags.ts. */
+  readonly renew?: boolean | undefined;
   /** As in `SessionRecord`. It is not inherited. */
   readonly isHash?: boolean | undefined;
   /** As in `SessionRecord`. */
@@ -91,7 +93,7 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
   if (hasBarredTag || (barredUntilMs !== undefined && (!mayPass || (tags ?? []).length > 0))) {
     return { ok: false, refusal: "revoked" };
   }
-  const { value, expected } = write;
+  const { value, expected, renew = false } = write;
   if (expected !== undefined && !isExpected(before?.version ?? noStamp, expected)) {
     return { ok: false, refusal: "conflict" };
   }
@@ -100,7 +102,7 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
   const keepsExpiry = write.ttl === "keep" && before?.ownTtlMs !== undefined;
   const endMs = keepsExpiry ? before.expiresAtMs : nowMs + (ownTtlMs ?? lifetime.ttlMs);
   const maxAgeMs = Math.min(write.maxAgeMs ?? lifetime.maxAgeMs, lifetime.maxAgeMs);
-  const keepsHardExpiry = before !== undefined && write.maxAgeMs === undefined;
+  const keepsHardExpiry = before !== undefined && write.maxAgeMs === undefined && !renew;
   const hardExpiresAtMs = keepsHardExpiry ? before.hardExpiresAtMs : nowMs + maxAgeMs;
   const record = {
     firstVersion: before?.firstVersion ?? version,
@@ -110,7 +112,7 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
     formerExpiryMs: found && latestExpiryMs(found),
     ownTtlMs,
     tags,
-    retainedTags: retainedTagsAfter(found, tags, nowMs),
+    retainedTags: renew ? undefined : retainedTagsAfter(found, tags, nowMs),
     value,
     isHash: write.isHash,
     prefixes: write.prefixes,

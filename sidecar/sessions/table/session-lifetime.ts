@@ -26,7 +26,7 @@ export const defaultLifetime: SessionLifetime = { ttlMs: 30 * 60_000, maxAgeMs: 
  * @throws {TableError} `OUT_OF_BOUNDS` if `maxAgeMs` exceeds the table's.
  */
 export function resolveLifetime(
-  { ttlMs, maxAgeMs }: Partial<SessionLifetime>,
+  { ttlMs, maxAgeMs, renew }: Partial<SessionLifetime> & { readonly renew?: boolean },
   lifetime: SessionLifetime,
 ): WriteLifetime {
   if (maxAgeMs !== undefined && maxAgeMs > lifetime.maxAgeMs) {
@@ -40,6 +40,6 @@ export function resolveLifetime(
     ttlMs: ttlMs ?? lifetime.ttlMs,
     maxAgeMs: maxAgeMs ?? lifetime.maxAgeMs,
     keepsTtl: ttlMs === undefined,
-    keepsHardExpiry: maxAgeMs === undefined,
+    keepsHardExpiry: maxAgeMs === undefined && renew !== true,
   };
 }

@@ -94,6 +94,7 @@ function readCall({ case: type, value: it }: wire.FrontMessage["kind"]): Call {
         value: valid.value(it.value),
         ttlMs: valid.duration(it.ttlMs),
         maxAgeMs: valid.duration(it.maxAgeMs),
+        renew: it.renew || undefined,
         expected: valid.stamp(it.expected),
         tags: it.setsTags ? valid.tags(it.tags) : undefined,
         prefixes: it.prefixes.length > 0 ? valid.tags(it.prefixes, maxPrefixes) : undefined,

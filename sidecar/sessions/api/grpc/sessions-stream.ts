@@ -271,6 +271,7 @@ function parseWrite(write: WriteSession): Result<SessionToWrite> {
       maxAgeMs: maxAgeMs.value,
       tags: tags?.value,
       expected: expected.value,
+      renew: write.renew || undefined,
     },
   };
 }

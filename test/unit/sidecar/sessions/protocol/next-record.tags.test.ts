@@ -93,6 +93,28 @@ test("derived tags follow each new value, and explicit tags stay", () => {
   expect(it.tags).toEqual(["team"]);
 });
 
+test("a renewal lifts the bar of a former tag, but cannot have that tag itself", () => {
+  const it = new Key();
+  const renew = (session: object) =>
+    it.call({ type: "write", key, session: { value: json(session), prefixes, renew: true } });
+  it.write({ user: "ann" });
+  it.write({});
+  it.revoke("ann");
+  expect(renew({ user: "ann" })).toEqual({ type: "refused", reason: "revoked" });
+  expect(renew({})).toMatchObject({ type: "session" });
+  expect(it.write({ user: "ann" })).toMatchObject({ type: "session" });
+});
+
+test("a renewal starts the maximum age again, and another write does not", () => {
+  const it = new Key();
+  const write = (renew: boolean) =>
+    it.call({ type: "write", key, session: { value: json({}), ttlMs: lifetime.maxAgeMs, renew } });
+  write(false);
+  it.nowMs += hourMs;
+  expect(write(false)).toMatchObject({ hardExpiresInMs: lifetime.maxAgeMs - hourMs });
+  expect(write(true)).toMatchObject({ hardExpiresInMs: lifetime.maxAgeMs });
+});
+
 test("the tags of a hash follow each change of a field", () => {
   const it = new Key();
   const field = (name: string) => encodeHash(new Map([[name, Buffer.from("ann")]]));

@@ -1,0 +1,61 @@
+/** Fastify keeps a session's id at sign-in, and a shared tier remembers the tags of an id. */
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { SessionCacheManager } from "../../sidecar/sdk/index.ts";
+import { Browser, type Routes, startFastify } from "../support/session-apps.ts";
+import { TierProcesses } from "../support/tier-processes.ts";
+
+let tier: TierProcesses;
+
+beforeAll(async () => {
+  tier = await TierProcesses.start({ fronts: 1, reliefs: 1, isDirect: true });
+});
+afterAll(() => tier.close());
+
+/** Starts an application, at which Ann signs in. */
+async function signedIn(more: (signOutEverywhere: () => Promise<unknown>) => Routes) {
+  const sessions = new SessionCacheManager({ sidecar: tier.sidecarOf("web-0") });
+  onTestFinished(() => sessions.close());
+  const routes: Routes = {
+    "/sign-in": async (session) => {
+      await session.renew();
+      session.data.user = "ann";
+    },
+    "/me": ({ data }) => data.user,
+    ...more(() => sessions.revoke({ tag: "ann" })),
+  };
+  const [url, browser] = [await startFastify({ sessions }, routes), new Browser()];
+  await browser.get(`${url}/sign-in`);
+  return (path: string) => browser.get(url + path);
+}
+
+test("a user who changes her password stays signed in at that browser", async () => {
+  const get = await signedIn((signOutEverywhere) => ({
+    "/change": async (session) => {
+      await session.renew();
+      await signOutEverywhere();
+      session.data.user = "ann";
+    },
+  }));
+  await get("/change");
+  expect(await get("/me")).toBe("ann");
+});
+
+test("after a sign-out everywhere, only a regenerated session takes its user back", async () => {
+  const get = await signedIn((signOutEverywhere) => ({
+    "/sign-out": async (session) => {
+      delete session.data.user;
+      await session.save();
+      await signOutEverywhere();
+    },
+    "/come-back": async (session) => {
+      session.data.user = "ann";
+      const code = await session.save().catch((error: { code?: unknown }) => error.code);
+      delete session.data.user;
+      return code;
+    },
+  }));
+  await get("/sign-out");
+  expect(await get("/come-back")).toBe("ENOENT");
+  await get("/sign-in");
+  expect(await get("/me")).toBe("ann");
+});
