@@ -53,5 +53,7 @@ function mayBeImported(path: string, sources: Sources): boolean {
   const inJavaScript = String.raw`\b(from|import|require)[ (]+["'].*${name}`;
   const inPython = String.raw`^[ \t]*(from|import) .*${name}`;
   const mention = new RegExp(`${inJavaScript}|${inPython}`, "m");
-  return [...sources.values()].some((text) => mention.test(text));
+  // Node erases these, so they run nothing.
+  const typeImport = /^import type [^;"']*["'][^"']*["']/gm;
+  return [...sources.values()].some((text) => mention.test(text.replaceAll(typeImport, "")));
 }
