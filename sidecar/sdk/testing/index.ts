@@ -46,12 +46,13 @@ export class TestEnvironment {
    * Lists the items that a Demand has accepted from the program since the last `reset`, in order.
    * Adds that were merged by a key are one item.
    * @param demand the Demand, or its name.
+   * @throws {SdkError} `INVALID_OPTION` if no Demand of that name has been announced.
    */
   added<Req = unknown, Res = unknown>(
     demand: Demand<Req, Res> | string,
   ): Promise<AddedItem<Req, Res>[]>;
   added(demand: { readonly name: string } | string): Promise<AddedItem<unknown, unknown>[]> {
-    return this.#runtime.itemsOf(typeof demand === "string" ? demand : demand.name);
+    return this.#runtime.itemsOf(demand);
   }
 
   /** Runs the items that are due, and those that they add. It is `advance(0)`. */

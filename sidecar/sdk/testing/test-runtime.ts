@@ -40,6 +40,8 @@ export class TestRuntime implements TestMode {
   readonly #warn: WarningListener;
   /** Several objects may use one Demand, as with a sidecar. The last one's options hold. */
   readonly #demands = new Set<DemandSpec>();
+  /** It also has those that are closed. */
+  readonly #demandNames = new Set<string>();
   readonly #capabilities = new Map<string, CapabilitySpec>();
   readonly #items = new Map<string, AddedItem<unknown, unknown> & ObservedAdd>();
   readonly #tasks = new Set<Task>();
@@ -57,6 +59,7 @@ export class TestRuntime implements TestMode {
 
   openDemand(spec: DemandSpec): ReturnType<TestMode["openDemand"]> {
     this.#demands.add(spec);
+    this.#demandNames.add(spec.name);
     const remove = () => this.#demands.delete(spec);
     return this.#endpoint((stream) => produceHandler(stream, this.node.context), remove);
   }
@@ -110,7 +113,14 @@ export class TestRuntime implements TestMode {
     };
   }
 
-  async itemsOf(name: string): Promise<AddedItem<unknown, unknown>[]> {
+  async itemsOf(which: { readonly name: string } | string): Promise<AddedItem<unknown, unknown>[]> {
+    const name = typeof which === "string" ? which : which.name;
+    // With a misspelt name, a test that expects no items could not fail.
+    if (typeof which === "string" && !this.#demandNames.has(name)) {
+      const known = [...this.#demandNames].join(", ") || "none";
+      const message = `added: no Demand "${name}" has been announced. These have: ${known}.`;
+      throw new SdkError("INVALID_OPTION", message);
+    }
     await this.#settle();
     return [...this.#items.values()].flatMap(({ demand, ...item }) =>
       demand === name ? [item] : [],

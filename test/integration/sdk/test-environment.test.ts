@@ -75,6 +75,11 @@ describe("items", () => {
     expect(attempts).toHaveLength(2);
   });
 
+  test("are not listed under a name that no Demand has", async () => {
+    demandOf("mail");
+    await expect(environment.added("mial")).rejects.toMatchObject({ code: "INVALID_OPTION" });
+  });
+
   test("are listed once if a key merges them, and not at all if they are refused", async () => {
     const mails = demandOf("mail");
     mails.addWorkItem(1, { uniqueKey: "a" });
