@@ -30,7 +30,8 @@ jobs:
       - uses: azure/setup-helm@v4
       - uses: docker/setup-qemu-action@v3
       - uses: docker/setup-buildx-action@v3
-      - run: npm ci
+      # This job can publish, so no package may run a script of its own in it.
+      - run: npm ci --ignore-scripts
       - run: xargs npm run release -- <<<"$PARTS"
         env:
           PARTS: ${{ inputs.parts }}

@@ -9,7 +9,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import manifest from "../../package.json" with { type: "json" };
@@ -64,7 +64,11 @@ async function release(): Promise<void> {
     .filter(([name]) => positionals.length === 0 || positionals.includes(name))
     .map(([, part]) => part);
   mkdirSync(folder, { recursive: true });
-  for (const name of Object.values(releaseFiles)) rmSync(join(folder, name), { force: true });
+  // The files of every earlier version go too, so that a pattern matches only one.
+  const earlier = Object.values(releaseFiles).map((name) =>
+    name.replace(manifest.version, "[0-9]*"),
+  );
+  for (const name of globSync(earlier, { cwd: folder })) rmSync(join(folder, name));
   for (const part of isDry ? chosen : Object.values(parts)) await part.write?.(folder);
   writeChecksums(folder);
   process.stdout.write(`The files are in ${folder}.\n`);

@@ -26,7 +26,10 @@ export function filesAtVersion(from: string, to: string): SourceFile[] {
 
 if (import.meta.main) {
   const { npm_old_version: from = "", npm_new_version: to = "" } = process.env;
-  for (const { path, text } of filesAtVersion(from, to)) writeFileSync(join(top, path), text);
+  const files = filesAtVersion(from, to);
+  // npm first runs it with this flag, before it changes anything.
+  if (process.argv.includes("--check")) process.exit(0);
+  for (const { path, text } of files) writeFileSync(join(top, path), text);
   // From now on, upgrades are tested from this release.
   writeFileSync(join(top, "test/upgrade-base.txt"), `v${to}\n`);
   execFileSync("git", ["add", "--update"], { cwd: top });
