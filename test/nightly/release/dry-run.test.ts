@@ -6,13 +6,13 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import manifest from "../../../package.json" with { type: "json" };
 import { libraryNodeVersion } from "../../../runtime/process/node-version.ts";
 import { releaseFiles } from "../../../tools/release/parts.ts";
 import { followPage, installStep, runIn, type Terminal } from "../../support/page-reader.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
-import { StandaloneNodes } from "../../support/standalone-nodes.ts";
+import { removeNodeFolder, StandaloneNodes } from "../../support/standalone-nodes.ts";
 import { makeUsersHome, usersTerminal } from "../../support/users-terminal.ts";
 import { top } from "../../tidy/tree.ts";
 
@@ -36,7 +36,8 @@ await Promise.all([worker.close(), demand.close()]);
 
 const tls = { server_cert: "web.pem", server_key: "web.key" };
 const relay = { auth_path: "logins", address: "127.0.0.1", port: Number(process.argv[2]), tls };
-const sessions = new SessionCacheManager({ table: "./table", create: true, waitMs: 60_000 }, relay);
+const table = process.cwd() + "/table";
+const sessions = new SessionCacheManager({ table, create: true, waitMs: 60_000 }, relay);
 await sessions.set("ann", "signed in");
 console.log(process.versions.node, result.value, String(await sessions.get("ann")));
 await sessions.close();`;
