@@ -1,14 +1,19 @@
 /** The chart and the manifest of a release install Spillway, with no value set. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
-import { parseAllDocuments } from "yaml";
 import { registry } from "../../../tools/release/destination.ts";
 import { releaseFiles } from "../../../tools/release/parts.ts";
 import { eventually } from "../../support/eventually.ts";
 import { version } from "../images.ts";
-import { installExample, removeResources, rolledOut, uninstallChart } from "../installed.ts";
+import {
+  chartArguments,
+  installExample,
+  removeResources,
+  rolledOut,
+  uninstallChart,
+} from "../installed.ts";
 import {
   helm,
   kubectl,
@@ -72,13 +77,11 @@ test("the packaged chart runs the example", async () => {
 test("the plain manifest runs the example", async () => {
   const file = join(folder, releaseFiles.manifest);
   onTestFinished(() => {
-    // Later files need what `helm uninstall` leaves.
-    const input = parseAllDocuments(readFileSync(file, "utf8"))
-      .filter((it) => it.has("kind") && it.get("kind") !== "Namespace")
-      .filter((it) => !it.hasIn(["metadata", "annotations", "helm.sh/resource-policy"]))
-      .map((it) => JSON.stringify(it))
-      .join("\n");
-    kubectl(["delete", "--ignore-not-found", "--cascade=foreground", "-f", "-"], { input });
+    // Later files install with Helm, which must own what they find.
+    helm([...chartArguments(["injection.mode=webhook"]), "--take-ownership"], {
+      timeoutMs: 120_000,
+    });
+    uninstallChart();
   });
   // What Helm has left in this cluster would conflict with another manager.
   kubectl(["apply", "--server-side", "--field-manager=helm", "-f", file]);
