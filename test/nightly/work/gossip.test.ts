@@ -8,7 +8,7 @@ import { makeHosts } from "../../support/network-hosts.ts";
 import { usersFolder } from "../../support/packed-package.ts";
 import { canMakeNetworkNamespaces, skipUnless } from "../../support/skip-unless.ts";
 
-const folder = usersFolder();
+const folder = usersFolder(["pino"]);
 
 /** @returns what the program has printed so far. */
 function start(host: string, ...args: string[]): () => string {
