@@ -120,6 +120,7 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     writeFileSync(nodes.path("relief.cjs"), reliefProgram);
     await nodes.startRing(["relief.cjs"]);
 
+    onTestFinished(() => removeNodeFolder(join(user.folder, "table.logins")));
     writeFileSync(join(user.folder, "program.mjs"), libraryProgram);
     for (const name of ["web.pem", "web.key"]) {
       writeFileSync(join(user.folder, name), readFileSync(nodes.path(name)));
