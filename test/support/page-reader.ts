@@ -36,7 +36,7 @@ export async function runIn(terminal: Terminal, commands: string): Promise<strin
   return stdout;
 }
 
-/** What differs from one run to the next, and from one machine to the other. */
+/** These parts of the output vary between runs and between hosts. */
 const changing: readonly (readonly [pattern: RegExp, instead: string])[] = [
   [/\bKg[\w-]{30,}/g, "TICKET"],
   [/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "TIME"],
@@ -64,7 +64,7 @@ function linesOf(text: string): string[] {
 class Reader {
   readonly #terminal: Terminal;
   #up: ChildProcessWithoutNullStreams | undefined;
-  /** What `up` has printed since the last edit. */
+  /** The output of `up` since the last edit. */
   #news = "";
   #ticket = "";
 

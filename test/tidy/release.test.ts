@@ -1,4 +1,4 @@
-/** What a release consists of. test/nightly/release installs its files as a user does. */
+/** Checks the contents of a release. test/nightly/release installs its files as a user does. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

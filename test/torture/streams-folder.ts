@@ -21,7 +21,7 @@ import type { Json } from "../support/manifests.ts";
 import { repository } from "../support/running-folder.ts";
 import { checkHistory, type Findings, type History, type LogEntry } from "./streams-check.ts";
 
-/** What the folder runs. */
+/** The queues and programs of the folder. */
 export interface StreamsPlan {
   /** `spec.queue` of each Demand, by its name. Only the one named `memory` may lose items. */
   readonly queues: Readonly<Record<string, Json>>;

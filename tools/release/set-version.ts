@@ -7,7 +7,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readFiles, type SourceFile, top } from "../../test/tidy/tree.ts";
 
-/** What stands before the project's version: a name of its own, or a manifest's field. */
+/** The project's version follows one of its own names, or a field of a manifest. */
 const before = /spillway[\w$-]*[-:@]|^(?:version|appVersion): |^version = "|^ARG VERSION=/;
 
 /** @returns the files that differ in the new version, with their new text. */

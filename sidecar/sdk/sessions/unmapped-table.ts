@@ -1,4 +1,4 @@
-/** What an SDK uses instead of a table whose layout it does not know. */
+/** An SDK uses this stand-in for a table whose layout it does not know. */
 import type { SharedTable } from "../../sessions/shm/index.ts";
 import {
   checkEntrySize,

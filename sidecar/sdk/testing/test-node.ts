@@ -24,7 +24,7 @@ import type { TestOptions } from "./test-values.ts";
 export class TestNode {
   readonly clock = new ManualClock(0);
   readonly timeoutMs: number;
-  /** What the handlers of streams need. */
+  /** The context of the produce and work streams' handlers. */
   readonly context;
   readonly #node: Node;
   readonly #startEpochMs: number;

@@ -9,7 +9,7 @@ export interface TestOptions {
   /** Where the clock starts. @default the real time */
   readonly now?: Date;
   /**
-   * What the manifests of Demands would say, by name, with durations in ms.
+   * The settings of Demands by name, as in their manifests, but with durations in ms.
    * @default the options of `new Demand`
    */
   readonly demands?: Readonly<Record<string, Optional<DemandSettings>>>;

@@ -74,8 +74,8 @@ skipUnless(canRunSystemd(), needsSystemd)("One machine in production", () => {
     const machine = new SystemdMachine();
     await machine.boot();
     await followPage(machine);
-    const verdict = "systemd-analyze verify spillway@sidecar.service shop@web.service";
-    expect(await machine.run(`SYSTEMD_UNIT_PATH=/etc/systemd/system ${verdict}`)).toBe("");
+    const analyze = "systemd-analyze verify spillway@sidecar.service shop@web.service";
+    expect(await machine.run(`SYSTEMD_UNIT_PATH=/etc/systemd/system ${analyze}`)).toBe("");
 
     writeFileSync(machine.path("/srv/shop/load.mjs"), load);
     await machine.run("systemctl enable --now shop@load");

@@ -83,7 +83,7 @@ test("the plain manifest runs the example", async () => {
     });
     uninstallChart();
   });
-  // What Helm has left in this cluster would conflict with another manager.
+  // Helm has left objects in this cluster, and another field manager would conflict with it.
   kubectl(["apply", "--server-side", "--field-manager=helm", "-f", file]);
   rolledOut(systemNamespace, ["spillway-operator"]);
   await expectTheExampleToWork();
