@@ -15,7 +15,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}membership.ts`,
     from: "epoch.number < this.epoch.number",
     to: "false",
-    firstSeed: 9_123,
+    firstSeed: 55_123,
   },
   {
     name: "older-generation-accepted",
@@ -71,7 +71,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: `${ring}digests.ts`,
     from: "own[at] !== theirs[at]",
     to: "false",
-    firstSeed: 101,
+    firstSeed: 23_101,
   },
   {
     name: "older-record-stored",
