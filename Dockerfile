@@ -14,6 +14,7 @@ COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY rolldown.config.ts tsconfig.json ./
 COPY tools/licences.ts tools/
+COPY clients/typescript clients/typescript
 COPY examples examples
 COPY operator operator
 COPY proto/gen proto/gen

@@ -38,7 +38,7 @@ function bundle(name: string, input: readonly string[]): RolldownOptions {
     platform: "node",
     external: unbundledPackages,
     plugins: [licences()],
-    resolve: { alias: { spillway: `${import.meta.dirname}/sidecar/sdk/index.ts` } },
+    resolve: { alias: { spillway: `${import.meta.dirname}/clients/typescript/index.ts` } },
     output: { ...compactOutput, dir: `dist/bundle/${name}`, chunkFileNames: "[name].js" },
   };
 }

@@ -1,6 +1,6 @@
 /** What a program may rely on with either framework: one suite, run with both. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { SessionCacheManager } from "../../sidecar/sdk/index.ts";
+import { SessionCacheManager } from "../../clients/typescript/index.ts";
 import {
   Browser,
   type Routes,

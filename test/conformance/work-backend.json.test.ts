@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { contractNames } from "../../runtime/pure/contract-names.ts";
-import { Capability, Demand } from "../../sidecar/sdk/index.ts";
+import { Capability, Demand } from "../../clients/typescript/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { MemoryNode } from "../support/memory-node.ts";
 import { embeddedHost, sidecarHost, type TestHost, TestSidecar } from "../support/sdk-host.ts";

@@ -2,8 +2,8 @@
 import { join } from "node:path";
 import { type StringValue, StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Capability, Demand, RejectError, RetryableError } from "../../sidecar/sdk/index.ts";
-import type { CapabilityFunction } from "../../sidecar/sdk/index.ts";
+import { Capability, Demand, RejectError, RetryableError } from "../../clients/typescript/index.ts";
+import type { CapabilityFunction } from "../../clients/typescript/index.ts";
 import { eventually } from "../support/eventually.ts";
 import type { MemoryNode } from "../support/memory-node.ts";
 import {

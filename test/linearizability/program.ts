@@ -9,8 +9,8 @@
  * It appends its calls to a file, a write also before it is sent, so that it can be killed.
  */
 import { appendFileSync } from "node:fs";
-import { SdkError, SessionCacheManager } from "../../sidecar/sdk/index.ts";
-import type { SessionEntry } from "../../sidecar/sdk/sessions/managed-sessions.ts";
+import { SdkError, SessionCacheManager } from "../../clients/typescript/index.ts";
+import type { SessionEntry } from "../../clients/typescript/sessions/managed-sessions.ts";
 import { unavailable } from "../../sidecar/sessions/front/result-refusals.ts";
 import { eventually } from "../support/eventually.ts";
 import { SeededRandom } from "../support/seeded-random.ts";

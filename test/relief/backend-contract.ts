@@ -1,6 +1,6 @@
 /** The contract of a shared tier, whichever backend stores it. Real sidecars, used with the SDK. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { SessionCacheManager } from "../../sidecar/sdk/index.ts";
+import type { SessionCacheManager } from "../../clients/typescript/index.ts";
 import { eventually } from "../support/eventually.ts";
 import type { Json } from "../support/manifests.ts";
 import { TierProcesses } from "../support/tier-processes.ts";

@@ -1,6 +1,6 @@
 /** Fastify keeps a session's id at sign-in, and a shared tier remembers the tags of an id. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { SessionCacheManager } from "../../sidecar/sdk/index.ts";
+import { SessionCacheManager } from "../../clients/typescript/index.ts";
 import { Browser, type Routes, startFastify } from "../support/session-apps.ts";
 import { TierProcesses } from "../support/tier-processes.ts";
 

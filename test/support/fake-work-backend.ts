@@ -12,10 +12,14 @@ import {
   type WorkEvent,
   WorkEventSchema,
 } from "../../proto/gen/spillway/app/v1/work_pb.ts";
-import type { ClientStream, Endpoint, StreamListener } from "../../sidecar/sdk/client-stream.ts";
-import type { BackendHold, Host } from "../../sidecar/sdk/program.ts";
-import type { SdkWarning } from "../../sidecar/sdk/warning.ts";
-import type { WorkBackend } from "../../sidecar/sdk/work/work-backend.ts";
+import type {
+  ClientStream,
+  Endpoint,
+  StreamListener,
+} from "../../clients/typescript/client-stream.ts";
+import type { BackendHold, Host } from "../../clients/typescript/program.ts";
+import type { SdkWarning } from "../../clients/typescript/warning.ts";
+import type { WorkBackend } from "../../clients/typescript/work/work-backend.ts";
 
 abstract class FakeEndpoint<Command, Event> implements Endpoint<Command, Event> {
   closed = false;

@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { delimiter, dirname, join } from "node:path";
-import type * as Sdk from "../../sidecar/sdk/index.ts";
+import type * as Sdk from "../../clients/typescript/index.ts";
 import { brokenSource, type SourceEdit } from "../sim/breaks/install-break.ts";
 import { repository } from "./running-folder.ts";
 

@@ -1,11 +1,11 @@
 /** SDK objects over a MemoryNode: through a real API on a real socket, or directly. */
 import { StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import type { AppServer } from "../../sidecar/http/server/app-server.ts";
-import { EmbeddedBackend } from "../../sidecar/sdk/embedded-backend/index.ts";
-import type { BackendHold, Host } from "../../sidecar/sdk/program.ts";
-import { sidecarBackend } from "../../sidecar/sdk/sidecar-backend/index.ts";
-import type { SdkWarning } from "../../sidecar/sdk/warning.ts";
-import type { WorkBackend } from "../../sidecar/sdk/work/work-backend.ts";
+import { EmbeddedBackend } from "../../clients/typescript/embedded-backend/index.ts";
+import type { BackendHold, Host } from "../../clients/typescript/program.ts";
+import { sidecarBackend } from "../../clients/typescript/sidecar-backend/index.ts";
+import type { SdkWarning } from "../../clients/typescript/warning.ts";
+import type { WorkBackend } from "../../clients/typescript/work/work-backend.ts";
 import { descriptorSetOf } from "../../sidecar/contract/message-codec.ts";
 import { appServerOf } from "./app-server.ts";
 import { MemoryNode } from "./memory-node.ts";

@@ -11,9 +11,9 @@ import express, { type Request } from "express";
 import expressSession from "express-session";
 import { fastify, type FastifyRequest } from "fastify";
 import { onTestFinished } from "vitest";
-import type { SessionCacheManager } from "../../sidecar/sdk/index.ts";
-import { SpillwayStore as ExpressStore } from "../../sidecar/sdk/session-stores/express-session.ts";
-import { SpillwayStore as FastifyStore } from "../../sidecar/sdk/session-stores/fastify-session.ts";
+import type { SessionCacheManager } from "../../clients/typescript/index.ts";
+import { SpillwayStore as ExpressStore } from "../../clients/typescript/session-stores/express-session.ts";
+import { SpillwayStore as FastifyStore } from "../../clients/typescript/session-stores/fastify-session.ts";
 
 /** What a test's session has besides its cookie. */
 interface SessionFields {

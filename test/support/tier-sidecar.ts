@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type IncomingHttpHeaders } from "node:http";
 import { join } from "node:path";
 import { onTestFinished, vi } from "vitest";
-import { SessionCacheManager } from "../../sidecar/sdk/index.ts";
+import { SessionCacheManager } from "../../clients/typescript/index.ts";
 import { appServerOf } from "./app-server.ts";
 import { memoryNode } from "./api-fixture.ts";
 import { shmTable } from "./shm-folder.ts";

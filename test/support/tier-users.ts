@@ -1,6 +1,6 @@
 /** Users of a running tier. This process is the program of every front, and uses the SDK. */
-import { SdkError, SessionCacheManager } from "../../sidecar/sdk/index.ts";
-import type { SetOptions } from "../../sidecar/sdk/sessions/set-options.ts";
+import { SdkError, SessionCacheManager } from "../../clients/typescript/index.ts";
+import type { SetOptions } from "../../clients/typescript/sessions/set-options.ts";
 import type { TierProcesses } from "./tier-processes.ts";
 
 interface Sdk {

@@ -83,7 +83,9 @@ describe("generated reference pages", () => {
   });
 
   test("fail to build if a list is missing or an entry has no doc comment", () => {
-    expect(() => documentedWords("sidecar/sdk/sdk-error.ts", "Gone")).toThrow("there is no list");
+    expect(() => documentedWords("clients/typescript/sdk-error.ts", "Gone")).toThrow(
+      "there is no list",
+    );
     const bare = (): unknown => documentedWords("sidecar/work/core/refusal.ts", "WorkRefusalCode");
     expect(bare).toThrow("no sentence above");
   });

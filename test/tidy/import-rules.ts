@@ -6,7 +6,7 @@ import type { IForbiddenRuleType } from "dependency-cruiser";
 import { type Module, moduleNamed, modules, shippedTrees, workLayers } from "./modules.ts";
 
 const shipped = `^(${shippedTrees.join("|")})/`;
-const ours = "^(cli|operator|proto|resources|runtime|sidecar|test|tools|examples)/";
+const ours = "^(cli|clients|operator|proto|resources|runtime|sidecar|test|tools|examples)/";
 
 /** What one module may import. A PURE module may import no built-in of Node. */
 function rulesOf(module: Module): IForbiddenRuleType[] {
@@ -54,8 +54,8 @@ function rulesOf(module: Module): IForbiddenRuleType[] {
 const enteredByFile = [
   "runtime",
   "sidecar/peers/transport/frames",
-  "sidecar/sdk/embedded-backend",
-  "sidecar/sdk/sidecar-backend",
+  "clients/typescript/embedded-backend",
+  "clients/typescript/sidecar-backend",
 ];
 
 /**
@@ -140,7 +140,7 @@ export function importRules(indexed: readonly string[]): readonly IForbiddenRule
       comment:
         "tests apart, another module's index.ts is not imported from inside the module itself",
       from: {
-        path: "^(cli|operator|resources|runtime|sidecar)/(.+)/[^/]+$",
+        path: "^(cli|clients|operator|resources|runtime|sidecar)/(.+)/[^/]+$",
         pathNot: "/index\\.ts$",
       },
       to: { path: "^$1/$2/index\\.ts$" },

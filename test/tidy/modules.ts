@@ -178,7 +178,7 @@ const sidecarModules: readonly Module[] = [
     messages,
   ),
   ioModule(
-    "sidecar/sdk",
+    "clients/typescript",
     [
       ...basics,
       "resources",
@@ -357,6 +357,7 @@ export const modules: readonly Module[] = [
 /** Trees that ship, whose files all belong to a module. */
 export const shippedTrees = [
   "cli",
+  "clients/typescript",
   "operator",
   "proto/gen",
   "resources",

@@ -185,7 +185,8 @@ export function yamlFindings(page: SourceFile): Finding[] {
 export function pathFindings(page: SourceFile, known: Known): Finding[] {
   const text = prose(page.text);
   const findings: Finding[] = [];
-  const ours = /`((?:sidecar|operator|proto|test|tools|docs|examples|helm|crds|\.ci)\/[^`\s]*)`/g;
+  const ours =
+    /`((?:clients|sidecar|operator|proto|test|tools|docs|examples|helm|crds|\.ci)\/[^`\s]*)`/g;
   for (const match of text.matchAll(ours)) {
     const target = match[1] ?? "";
     if (/[*…<{]|[A-Z]{3}/.test(target) || exists(target, known)) continue;

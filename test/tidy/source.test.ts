@@ -63,10 +63,10 @@ describe("source files", () => {
   });
 
   test("document everything that the SDK exports", () => {
-    const index = shipped.find(({ path }) => path === "sidecar/sdk/index.ts")?.text ?? "";
+    const index = shipped.find(({ path }) => path === "clients/typescript/index.ts")?.text ?? "";
     const publicNames = new Set(index.match(/\w+/g));
     const entries = shipped
-      .filter(({ path }) => path.startsWith("sidecar/sdk/"))
+      .filter(({ path }) => path.startsWith("clients/typescript/"))
       .flatMap(exportsOf)
       .filter(({ name }) => publicNames.has(name));
     expect(entries.map(({ name }) => name)).toContain("Demand");

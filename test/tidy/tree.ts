@@ -59,11 +59,11 @@ export function readFiles(pattern: RegExp): SourceFile[] {
 }
 
 /** TypeScript that ships. */
-export const shippedSource = /^(cli|operator|resources|runtime|sidecar)\/.*\.tsx?$/;
+export const shippedSource = /^(cli|clients|operator|resources|runtime|sidecar)\/.*\.tsx?$/;
 
 /** TypeScript that is written by hand. */
 export const handWritten =
-  /^(cli|operator|resources|runtime|sidecar|test|tools|examples)\/(?!.*\/gen\/).*\.tsx?$/;
+  /^(cli|clients|operator|resources|runtime|sidecar|test|tools|examples)\/(?!.*\/gen\/).*\.tsx?$/;
 
 /**
  * @returns the findings as lines `path:line: message. Remedy: …`, for a test to compare with [].

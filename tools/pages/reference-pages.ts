@@ -142,7 +142,7 @@ ${wordTable("cli/inspect/problem.ts", "problemCodes")}
 
 The SDK throws them as \`SdkError\`, with the code in \`code\`.
 
-${wordTable("sidecar/sdk/sdk-error.ts", "SdkErrorCode")}
+${wordTable("clients/typescript/sdk-error.ts", "SdkErrorCode")}
 
 The [Python client](python.md#errors) raises \`SpillwayError\`. It also has these codes:
 

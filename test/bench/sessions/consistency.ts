@@ -3,7 +3,7 @@
  * other reads it as soon as the change is acknowledged. Then both write a session on the condition
  * that it still has the version that they read.
  */
-import type { SessionCacheManager } from "../../../sidecar/sdk/index.ts";
+import type { SessionCacheManager } from "../../../clients/typescript/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { ratio } from "../report.ts";
 import { Fleet } from "./fleet.ts";

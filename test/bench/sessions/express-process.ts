@@ -8,8 +8,8 @@ import { RedisStore } from "connect-redis";
 import express from "express";
 import session, { type Store } from "express-session";
 import { createClient } from "redis";
-import { SessionCacheManager } from "../../../sidecar/sdk/index.ts";
-import { SpillwayStore } from "../../../sidecar/sdk/session-stores/express-session.ts";
+import { SessionCacheManager } from "../../../clients/typescript/index.ts";
+import { SpillwayStore } from "../../../clients/typescript/session-stores/express-session.ts";
 
 declare module "express-session" {
   interface SessionData {

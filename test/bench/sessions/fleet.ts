@@ -2,7 +2,7 @@
  * The sidecars of a benchmark: some fronts and three relief pods, which connect directly with
  * mutual TLS. They inherit `NODE_OPTIONS`, so that they can be profiled.
  */
-import { SessionCacheManager } from "../../../sidecar/sdk/index.ts";
+import { SessionCacheManager } from "../../../clients/typescript/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Json } from "../../support/manifests.ts";
 import { TierProcesses } from "../../support/tier-processes.ts";

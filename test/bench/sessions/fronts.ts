@@ -11,7 +11,7 @@
  * Calls then fail. They are counted, and repeated as a program would repeat them.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { SdkError } from "../../../sidecar/sdk/index.ts";
+import { SdkError } from "../../../clients/typescript/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cpuTimeUs } from "../cpu-time.ts";
 import { ratio } from "../report.ts";

@@ -2,7 +2,7 @@
  * One program reads 10,000 sessions of 400 bytes with `getLocal`, in turn from a shared tier and
  * from an unshared tier of the same sidecar. Both tables have the same size.
  */
-import type { SessionCacheManager } from "../../../sidecar/sdk/index.ts";
+import type { SessionCacheManager } from "../../../clients/typescript/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { ratio } from "../report.ts";
 import { Fleet, unsharedTier } from "./fleet.ts";

@@ -1,5 +1,5 @@
 /** The types and helpers that all parts of the benchmark share. */
-import type { SessionCacheManager } from "../../../sidecar/sdk/index.ts";
+import type { SessionCacheManager } from "../../../clients/typescript/index.ts";
 import { cpuTimeUs } from "../cpu-time.ts";
 import { type BenchRatio, type BenchRow, summarise } from "../report.ts";
 import type { Fleet } from "./fleet.ts";

@@ -3,7 +3,7 @@
  * its parent asks, and responds with a number. Its adds go to each Demand in turn.
  */
 import type { BytesValue } from "@bufbuild/protobuf/wkt";
-import { Capability, CML, Demand } from "../../../sidecar/sdk/index.ts";
+import { Capability, CML, Demand } from "../../../clients/typescript/index.ts";
 import { concurrency, payloadBytes } from "./system.ts";
 import { contract } from "./through-sidecars.ts";
 

@@ -4,7 +4,7 @@
  */
 import { BytesValueSchema } from "@bufbuild/protobuf/wkt";
 import { Pool } from "undici";
-import { Capability, CML, Demand } from "../../../sidecar/sdk/index.ts";
+import { Capability, CML, Demand } from "../../../clients/typescript/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
 import { socketCall } from "../../support/socket-client.ts";

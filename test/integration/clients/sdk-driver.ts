@@ -1,11 +1,11 @@
 /** The contract suite's driver for the TypeScript SDK. */
 import { once } from "node:events";
-import { Capability } from "../../../sidecar/sdk/work/capability.ts";
-import type { WorkContext } from "../../../sidecar/sdk/work/capability-options.ts";
-import { Demand } from "../../../sidecar/sdk/work/demand.ts";
-import type { Outcome } from "../../../sidecar/sdk/work/outcome.ts";
-import type { Ticket } from "../../../sidecar/sdk/work/ticket.ts";
-import { RejectError, RetryableError } from "../../../sidecar/sdk/work/work-error.ts";
+import { Capability } from "../../../clients/typescript/work/capability.ts";
+import type { WorkContext } from "../../../clients/typescript/work/capability-options.ts";
+import { Demand } from "../../../clients/typescript/work/demand.ts";
+import type { Outcome } from "../../../clients/typescript/work/outcome.ts";
+import type { Ticket } from "../../../clients/typescript/work/ticket.ts";
+import { RejectError, RetryableError } from "../../../clients/typescript/work/work-error.ts";
 import { sidecarHost } from "../../support/sdk-host.ts";
 import type { Driver, DriverSetup, Ending, Task } from "./driver.ts";
 

@@ -28,7 +28,7 @@ test("a program that uses a sidecar loads neither the node nor what only the nod
       url,
       ...(readFileSync(new URL(url), "utf8").match(/(?<=^\/\/ ).*/gm) ?? []),
     ]);
-  expect(sources).toContain("sidecar/sdk/work/demand.ts");
+  expect(sources).toContain("clients/typescript/work/demand.ts");
   const notNeeded = /^sidecar\/(node|peers)\/|^node_modules\/|^file:.*(webtransport|koffi|lmdb)/;
   expect(sources.filter((path) => notNeeded.test(path))).toEqual([]);
 });

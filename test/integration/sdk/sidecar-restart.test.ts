@@ -7,8 +7,8 @@ import {
   UInt32ValueSchema as Count,
 } from "@bufbuild/protobuf/wkt";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { Capability, Demand } from "../../../sidecar/sdk/index.ts";
-import type { CapabilityFunction } from "../../../sidecar/sdk/index.ts";
+import { Capability, Demand } from "../../../clients/typescript/index.ts";
+import type { CapabilityFunction } from "../../../clients/typescript/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { sidecarHost, type TestHost, TestSidecar, textNode } from "../../support/sdk-host.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";

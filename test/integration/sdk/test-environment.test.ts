@@ -15,10 +15,10 @@ import {
   SessionCacheManager,
   type SessionCacheOptions,
   type WorkContext,
-} from "../../../sidecar/sdk/index.ts";
-import { Program } from "../../../sidecar/sdk/program.ts";
-import { SpillwayStore } from "../../../sidecar/sdk/session-stores/fastify-session.ts";
-import { TestEnvironment, useTestEnvironment } from "../../../sidecar/sdk/testing/index.ts";
+} from "../../../clients/typescript/index.ts";
+import { Program } from "../../../clients/typescript/program.ts";
+import { SpillwayStore } from "../../../clients/typescript/session-stores/fastify-session.ts";
+import { TestEnvironment, useTestEnvironment } from "../../../clients/typescript/testing/index.ts";
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 const start = new Date("2030-01-01T00:00:00Z");

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { standaloneSockets } from "../../../runtime/standalone-sockets.ts";
-import { type Ring, type RingOptions, startRing } from "../../../sidecar/sdk/ring.ts";
+import { type Ring, type RingOptions, startRing } from "../../../clients/typescript/ring.ts";
 import { eventually } from "../../support/eventually.ts";
 import { usersFolder } from "../../support/packed-package.ts";
 import { members, StandaloneNodes } from "../../support/standalone-nodes.ts";

@@ -13,7 +13,7 @@ import { connect } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { makeCertificates } from "../../../cli/commands/certs-command.ts";
 import { apiVersion } from "../../../resources/index.ts";
-import { type RelayOptions, SessionCacheManager } from "../../../sidecar/sdk/index.ts";
+import { type RelayOptions, SessionCacheManager } from "../../../clients/typescript/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { reservePort } from "../../support/ports.ts";
 import { socketCall } from "../../support/socket-client.ts";

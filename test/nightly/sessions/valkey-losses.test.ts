@@ -4,7 +4,7 @@
  * The rest must be linearizable.
  */
 import { expect, onTestFinished, test } from "vitest";
-import type { SessionCacheManager } from "../../../sidecar/sdk/index.ts";
+import type { SessionCacheManager } from "../../../clients/typescript/index.ts";
 import { decodeRecord } from "../../../sidecar/sessions/store/record-bytes.ts";
 import { revisionBytes } from "../../../sidecar/sessions/store/valkey-store.ts";
 import { findViolation } from "../../linearizability/checker.ts";

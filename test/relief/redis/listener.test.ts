@@ -3,7 +3,7 @@ import { execFile, execFileSync } from "node:child_process";
 import { readFileSync, statSync } from "node:fs";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { SessionCacheManager } from "../../../sidecar/sdk/index.ts";
+import { SessionCacheManager } from "../../../clients/typescript/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { type RedisTier, startRedisTier } from "../../support/redis-tier.ts";
 import {

@@ -1,0 +1,19 @@
+/**
+ * `spillway/capabilities`: the members of a group agree on the best format that all of them
+ * support, so that they can be upgraded one by one. What they negotiate is called a `Feature`,
+ * because a `Capability` of the package `spillway` is a worker.
+ */
+export {
+  type AdDecodeResult,
+  type CapabilityAd,
+  type CapabilityAdEntry,
+  type CapabilityCodecError,
+  CapabilityRegistry,
+  decodeAd,
+  encodeAd,
+  type Feature,
+  FeatureError,
+  type FeatureErrorCode,
+  orderedFeature,
+  u32Feature,
+} from "../../sidecar/peers/negotiation/index.ts";

@@ -1,0 +1,51 @@
+/**
+ * The package `spillway`. A Demand sends items and gets their outcomes. A Capability does the work.
+ * Both use a sidecar (`CML.Config.useSidecar`), or run without one. This code reads no environment
+ * variables.
+ */
+import "./check-node.ts";
+export { busy } from "../../sidecar/sessions/table/index.ts";
+export { CML } from "./cml.ts";
+export { Capability } from "./work/capability.ts";
+export { Demand } from "./work/demand.ts";
+export { SdkError } from "./sdk-error.ts";
+export { SessionCacheManager } from "./sessions/session-cache-manager.ts";
+export { RejectError, RetryableError } from "./work/work-error.ts";
+export type {
+  CapabilityFunction,
+  CapabilityOptions,
+  Middleware,
+  WorkContext,
+} from "./work/capability-options.ts";
+export type { CloseOptions } from "./close-options.ts";
+export type { Config, Credentials, ListenOptions, MulticastOptions, SdkLogger } from "./config.ts";
+export type {
+  ContractOptions,
+  JsonContractOptions,
+  ProtobufContractOptions,
+} from "./work/contract-options.ts";
+export type { HandlerContext, OutcomeHandler, WorkItemOptions } from "./work/demand.ts";
+export type { DemandOptions } from "./work/demand-options.ts";
+export type { ItemStatus } from "./work/lookups.ts";
+export type { ApplicationError, Outcome, SystemError } from "./work/outcome.ts";
+export type { SessionEntry, SessionVersion } from "./sessions/session-cache-manager.ts";
+export type { SessionEvent, SessionListener, SessionSubject } from "./sessions/session-events.ts";
+export type { TierSessionEvent, TierSessionListener } from "./sessions/tier-events.ts";
+export type { RelayOptions } from "./sessions/relay-node.ts";
+export type { LruOptions, SessionCacheOptions } from "./sessions/session-options.ts";
+export type { ListOptions, SetOptions } from "./sessions/set-options.ts";
+export type {
+  SearchOptions,
+  SearchReducer,
+  SearchResult,
+  SearchResults,
+} from "../../sidecar/sessions/search/search-options.ts";
+export type {
+  ListedSession,
+  RevokedSessions,
+  SessionsToRevoke,
+} from "../../sidecar/sessions/session-values.ts";
+export type { ItemRefusal, SdkErrorCode } from "./sdk-error.ts";
+export type { Ticket } from "./work/ticket.ts";
+export type { SdkWarning, WarningCode, WarningListener } from "./warning.ts";
+export type { WorkErrorOptions } from "./work/work-error.ts";

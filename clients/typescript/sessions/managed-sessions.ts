@@ -1,0 +1,85 @@
+import type { busy, conflict, Stamp } from "../../../sidecar/sessions/table/index.ts";
+import type {
+  SearchOptions,
+  SearchResults,
+} from "../../../sidecar/sessions/search/search-options.ts";
+import type { RemovalListener } from "../../../sidecar/sessions/shm/index.ts";
+import type {
+  RevokedSessions,
+  SessionsPage,
+  SessionsToList,
+  SessionsToRevoke,
+  TierListener,
+} from "../../../sidecar/sessions/session-values.ts";
+import type { SetOptions } from "./set-options.ts";
+
+/** The opaque version of a session. Each write changes it, and a touch does not. */
+export type SessionVersion = Stamp;
+
+/** A session's value and metadata. */
+export interface SessionEntry {
+  readonly value: Buffer;
+  readonly version: SessionVersion;
+  /** The remaining lifetime in ms, if the session is not touched. */
+  readonly ttlMs: number;
+  /**
+   * Present if the relief pods could not be reached, so that the session may have changed or ended.
+   * Only a SessionTier with `maxStaleness` returns such a session.
+   */
+  readonly isStale?: true;
+}
+
+/** A value to write, with an optional precondition. */
+export interface SessionWrite {
+  readonly value: Uint8Array;
+  /** The required version. `anyStamp`: the session must exist. `noStamp`: it must not. */
+  readonly expected?: SessionVersion;
+}
+
+/** The result of a successful write. */
+export interface WrittenSession {
+  readonly version: SessionVersion;
+  /** Whether the write created the session. */
+  readonly isNew: boolean;
+}
+
+/** The interface of a local or shared tier for a SessionCacheManager. Errors are `SdkError`s. */
+export interface ManagedSessions {
+  /** @returns `busy` if the result is not available synchronously. Use `get` then. */
+  getLocal(id: string, isView: boolean): Buffer | undefined | typeof busy;
+  get(id: string): Promise<SessionEntry | undefined>;
+  /** @returns `conflict` if the precondition does not hold. */
+  set(
+    id: string,
+    entry: SessionWrite,
+    options: SetOptions,
+  ): Promise<WrittenSession | typeof conflict>;
+  /**
+   * One attempt at a read-modify-write. If `next` returns undefined, nothing is written.
+   * @returns `conflict` if another writer came between, and nothing was written.
+   */
+  change(
+    id: string,
+    next: (found: Buffer | undefined) => Uint8Array | undefined,
+    options: SetOptions,
+  ): Promise<WrittenSession | typeof conflict | undefined>;
+  /** @returns whether the session existed. */
+  touch(id: string, ttlMs: number | undefined): Promise<boolean>;
+  /** @returns whether the session existed. */
+  delete(id: string): Promise<boolean>;
+  /** One page of the sessions that have a tag. */
+  list(which: SessionsToList): Promise<SessionsPage>;
+  /** Absent if the tier is not shared. */
+  search?(options: SearchOptions): Promise<SearchResults>;
+  revoke(which: SessionsToRevoke): Promise<RevokedSessions>;
+  /** The name of an id in lists and events. */
+  handleOf(id: string): string;
+  /**
+   * Follows the events of all pods. Absent if the tier is not shared.
+   * @returns a function that removes the listener.
+   */
+  subscribe?(listener: TierListener): () => void;
+  /** Sets or clears the listener for sessions that this process removes. */
+  setRemovalListener(listener: RemovalListener | undefined): void;
+  close(): Promise<void>;
+}

@@ -1,0 +1,75 @@
+/** Options for writing, listing and revoking sessions. They are validated for untyped programs. */
+import type { SessionsToRevoke } from "../../../sidecar/sessions/session-values.ts";
+import { handlePattern } from "../../../sidecar/sessions/session-handles.ts";
+import { checkDuration, checkNames, invalid } from "./session-options.ts";
+
+/** Options of a session. */
+export interface SetOptions {
+  /**
+   * The session ends after this time without use, in ms.
+   * @default as before, or for a new session that of the SessionCacheManager
+   */
+  readonly ttlMs?: number;
+  /**
+   * The session ends after this time, even if it is in use, in ms. At most that of the
+   * SessionCacheManager.
+   * @default as before, or for a new session that of the SessionCacheManager
+   */
+  readonly maxAgeMs?: number;
+  /**
+   * At most 4 tags, such as the user. You can list and revoke sessions by a tag.
+   * @default as before, or for a new session none
+   */
+  readonly tags?: readonly string[];
+  /**
+   * The session starts afresh under its id, as at a sign-in: `maxAgeMs` starts again, and the tags
+   * that it has had are forgotten. A new id is safer, because here only your `compareAndSet` stops
+   * a late save of the earlier value.
+   * @default false
+   */
+  readonly renew?: boolean;
+}
+
+/** Which sessions are listed. */
+export interface ListOptions {
+  /** The tag, such as the user. */
+  readonly tag: string;
+  /** Whether to return the values too. @default false */
+  readonly values?: boolean;
+}
+
+const setOptionNames = { ttlMs: true, maxAgeMs: true, tags: true, renew: true } as const;
+
+/** For a write or a touch. @throws {SdkError} `INVALID_OPTION`. */
+export function checkSetOptions(options: SetOptions): void {
+  checkNames(options, setOptionNames);
+  const tags: unknown = options.tags ?? [];
+  if (!Array.isArray(tags)) throw invalid("`tags` must be a list of strings");
+  checkDuration("ttlMs", options.ttlMs);
+  checkDuration("maxAgeMs", options.maxAgeMs);
+}
+
+/**
+ * Extracts the one selector, and drops any other properties.
+ * @throws {SdkError} `INVALID_OPTION`.
+ */
+export function checkRevokeSelector(which: SessionsToRevoke | undefined): SessionsToRevoke {
+  const given: { readonly id?: string; readonly handle?: string; readonly tag?: string } =
+    which ?? {};
+  const { id, handle, tag } = given;
+  if ([id, handle, tag].filter((it) => it !== undefined).length === 1) {
+    if (id !== undefined) return { id };
+    if (tag !== undefined) return { tag };
+    if (handle !== undefined && new RegExp(handlePattern).test(handle)) return { handle };
+    throw invalid("`handle` must be the handle of a session, from `list`");
+  }
+  throw invalid("`revoke` takes exactly one of { id }, { handle } and { tag }, with a value");
+}
+
+/** @throws {SdkError} `INVALID_OPTION`. */
+export function checkListOptions(options: ListOptions | undefined): Required<ListOptions> {
+  const { tag, values = false }: Partial<ListOptions> = options ?? {};
+  if (typeof tag !== "string") throw invalid("`list` takes { tag }");
+  checkNames(options ?? {}, { tag: true, values: true });
+  return { tag, values };
+}

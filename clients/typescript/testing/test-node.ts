@@ -1,0 +1,122 @@
+/** All that a reset replaces: the node with its queues, the tables of sessions, and the clock. */
+import {
+  type DemandSettings,
+  demandSettings,
+  type SessionTierSettings,
+  sessionTierSettings,
+  type Settings,
+} from "../../../resources/settings/index.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
+import { ManualClock } from "../../../runtime/manual-clock.ts";
+import type * as Shm from "../../../sidecar/sessions/shm/index.ts";
+import { createLoneNode } from "../../../sidecar/work/lone-node.ts";
+import { createWorkService, type Node } from "../../../sidecar/work/node.ts";
+import type { EmbeddedSpecs } from "../embedded-backend/embedded-node.ts";
+import { incompatibleWarning, nodeResourcesOf } from "../embedded-backend/open-node.ts";
+import { SdkError } from "../sdk-error.ts";
+import type { ResolvedSessionOptions } from "../sessions/session-options.ts";
+import { TableSessions } from "../sessions/table-sessions.ts";
+import type { WarningListener } from "../warning.ts";
+import { type Optional, resolveSettings } from "../work/demand-options.ts";
+import type { TestOptions } from "./test-values.ts";
+
+/** The engine between two resets. */
+export class TestNode {
+  readonly clock = new ManualClock(0);
+  readonly timeoutMs: number;
+  /** The context of the produce and work streams' handlers. */
+  readonly context;
+  readonly #node: Node;
+  readonly #startEpochMs: number;
+  readonly #demands: ReadonlyMap<string, DemandSettings>;
+  readonly #tiers: ReadonlyMap<string, SessionTierSettings>;
+  readonly #memories = new Map<string, ReturnType<typeof Shm.memoryGeneration>>();
+  /** The tables of creators, because only those sweep. */
+  readonly #tables: Shm.SharedTable[] = [];
+
+  /** @throws {SdkError} `INVALID_OPTION`. */
+  constructor(options: TestOptions, warn: WarningListener, onQueueRan: () => void) {
+    const { now = new Date(), demands = {}, tiers = {}, timeoutMs = 10_000 } = options;
+    const { clock } = this;
+    this.#startEpochMs = now.getTime?.();
+    if (!(this.#startEpochMs >= 0)) {
+      const message = `reset: now is ${String(now)}. It must be a valid Date, from 1970 on.`;
+      throw new SdkError("INVALID_OPTION", message);
+    }
+    this.#demands = resolveEach(demandSettings, demands);
+    this.#tiers = resolveEach(sessionTierSettings, tiers);
+    this.timeoutMs = timeoutMs;
+    const timers = {
+      after(delayMs: number, callback: () => void) {
+        // A timer without a delay fires even if no test moves the clock.
+        if (delayMs <= 0) setImmediate(() => clock.fireNext(clock.nowMs()));
+        return clock.after(delayMs, callback);
+      },
+    };
+    this.#node = createLoneNode({
+      clock,
+      wallClock: this,
+      timers,
+      onQueueRan,
+      onIncompatible: (it) => warn(incompatibleWarning(it)),
+    });
+    this.context = { work: createWorkService(this.#node), timers, names: new Map() };
+  }
+
+  nowEpochMs(): number {
+    return this.#startEpochMs + this.clock.nowMs();
+  }
+
+  /** @throws {SdkError} `INVALID_OPTION`, for example for a schedule. Nothing has changed then. */
+  configure({ demands, capabilities }: EmbeddedSpecs): void {
+    const inMemory = demands.map((spec) => {
+      const settings = this.#demands.get(spec.name) ?? spec.settings;
+      const queue = { ...settings.queue, durability: "memory" } as const;
+      // No worker is ever lost here, and fewer renewals make the clock faster.
+      const lease = { ...settings.lease, durationMs: 3_600_000 };
+      return { ...spec, settings: { ...settings, queue, lease } };
+    });
+    try {
+      this.#node.configure(nodeResourcesOf({ demands: inMemory, capabilities }), []);
+    } catch (cause) {
+      throw new SdkError("INVALID_OPTION", errorMessage(cause), { cause });
+    }
+  }
+
+  /** Lets all Capabilities take items, or stops them. */
+  setWorking(isWorking: boolean): void {
+    const { capabilities } = this.#node;
+    capabilities.quiesce(new Set(isWorking ? [] : capabilities.hosts.keys()));
+  }
+
+  /** Managers that name the same table or tier share its memory. The first one sets its sizes. */
+  openSessions(options: ResolvedSessionOptions, shm: typeof Shm): TableSessions {
+    const { location } = options;
+    const name = "tier" in location ? location.tier : location.table;
+    const tier =
+      "tier" in location && (this.#tiers.get(name) ?? resolveSettings(sessionTierSettings, {}));
+    const life = tier ? { ttlMs: tier.ttl.idleMs, maxAgeMs: tier.ttl.absoluteMs } : options;
+    const memory =
+      this.#memories.get(name) ?? shm.memoryGeneration(tier ? tier.table : options.request);
+    this.#memories.set(name, memory);
+    const table = shm.SharedTable.inMemory(memory, options.readOnly, this);
+    if (options.create) this.#tables.push(table);
+    return new TableSessions({ table, life, whenFree: shm.retryWhileBusy });
+  }
+
+  /** Frees the sessions that have expired, which tells their listeners. */
+  sweepSessions(): void {
+    for (const table of this.#tables) table.sweepAll();
+  }
+
+  close(): void {
+    this.#node.close("the test environment was reset");
+  }
+}
+
+function resolveEach<T>(
+  settings: Settings<T>,
+  given: Readonly<Record<string, Optional<NoInfer<T>>>>,
+) {
+  return new Map(Object.entries(given).map(([name, it]) => [name, resolveSettings(settings, it)]));
+}

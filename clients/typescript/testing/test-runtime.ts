@@ -1,0 +1,247 @@
+/**
+ * Connects a program's objects to the current test node, and moves its clock.
+ *
+ * **Settled.** Commands and events take a turn of the event loop each. The engine has settled when
+ * several turns in a row have passed without one.
+ *
+ * **Tasks.** Each attempt and each call of a Demand's handler is a task. The clock moves only when
+ * the engine has settled and every task has returned or waits for an outcome. That exception is
+ * needed because the awaited item may be delayed.
+ */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { produceHandler } from "../../../sidecar/work/api/grpc/produce-stream.ts";
+import { workHandler } from "../../../sidecar/work/api/grpc/work-stream.ts";
+import type { Endpoint, StreamListener } from "../client-stream.ts";
+import { register } from "../embedded-backend/index.ts";
+import { type HandlerFactory, LocalStream } from "../embedded-backend/local-stream.ts";
+import type { ObservedAdd, TestMode } from "../program.ts";
+import { SdkError } from "../sdk-error.ts";
+import type { ResolvedSessionOptions } from "../sessions/session-options.ts";
+import type { WarningListener } from "../warning.ts";
+import type { Ticket } from "../work/ticket.ts";
+import type { CapabilitySpec, DemandSpec } from "../work/work-backend.ts";
+import { TestNode } from "./test-node.ts";
+import type { AddedItem, TestOptions } from "./test-values.ts";
+
+interface Task {
+  readonly title: string;
+  awaitedCount: number;
+}
+
+/** A command, the engine's yield and the event that follows take three turns. */
+const quietTurns = 4;
+
+const currentTask = new AsyncLocalStorage<Task>();
+
+/** The inside of a `TestEnvironment`. */
+export class TestRuntime implements TestMode {
+  node: TestNode;
+  readonly #warn: WarningListener;
+  /** Several objects may use one Demand, as with a sidecar. The last one's options hold. */
+  readonly #demands = new Set<DemandSpec>();
+  /** It also has those that are closed. */
+  readonly #demandNames = new Set<string>();
+  readonly #capabilities = new Map<string, CapabilitySpec>();
+  readonly #items = new Map<string, AddedItem<unknown, unknown> & ObservedAdd>();
+  readonly #tasks = new Set<Task>();
+  /** Each moves a stream or a SessionCacheManager to the current node. */
+  readonly #movers = new Set<() => unknown>();
+  /** The calls of `advance` and the awaited outcomes, for whose sake workers take items. */
+  #waiterCount = 0;
+  /** Counts the events of streams and the runs of queues. */
+  #activity = 0;
+
+  constructor(warn: WarningListener) {
+    this.#warn = warn;
+    this.node = new TestNode({}, warn, this.#stir);
+  }
+
+  openDemand(spec: DemandSpec): ReturnType<TestMode["openDemand"]> {
+    this.#demands.add(spec);
+    this.#demandNames.add(spec.name);
+    const remove = () => this.#demands.delete(spec);
+    return this.#endpoint((stream) => produceHandler(stream, this.node.context), remove);
+  }
+
+  openCapability(spec: CapabilitySpec): ReturnType<TestMode["openCapability"]> {
+    register(this.#capabilities, spec, "Capability");
+    const remove = () => this.#capabilities.delete(spec.name);
+    return this.#endpoint((stream) => workHandler(stream, this.node.context), remove);
+  }
+
+  async openSessions(options: ResolvedSessionOptions, reopen: () => Promise<unknown>) {
+    // Tests without sessions do not load the native addon.
+    const shm = await import("../../../sidecar/sessions/shm/index.ts");
+    const move = () => this.#movers.delete(move) && reopen();
+    this.#movers.add(move);
+    return this.node.openSessions(options, shm);
+  }
+
+  async close(): Promise<void> {}
+
+  async run<T>(title: string, action: () => Promise<T>): Promise<T> {
+    const task = { title, awaitedCount: 0 };
+    this.#tasks.add(task);
+    try {
+      return await currentTask.run(task, action);
+    } finally {
+      this.#tasks.delete(task);
+      this.#stir();
+    }
+  }
+
+  observe<Res>(issued: Ticket<Res>, add: ObservedAdd): Ticket<Res> {
+    const record = async (ticket: string): Promise<void> => {
+      const item = { ...add, ticket, outcome: undefined };
+      this.#items.set(ticket, item);
+      Object.assign(item, { outcome: await issued.outcome });
+    };
+    issued.id.then(record, () => undefined);
+    const awaitOutcome = () => {
+      const task = currentTask.getStore() ?? { awaitedCount: 0 };
+      task.awaitedCount += 1;
+      void this.#working(() => issued.outcome).then(() => (task.awaitedCount -= 1));
+      return issued.outcome;
+    };
+    return {
+      id: issued.id,
+      cancel: () => issued.cancel(),
+      get outcome() {
+        return awaitOutcome();
+      },
+    };
+  }
+
+  async itemsOf(which: { readonly name: string } | string): Promise<AddedItem<unknown, unknown>[]> {
+    const name = typeof which === "string" ? which : which.name;
+    // With a misspelt name, a test that expects no items could not fail.
+    if (typeof which === "string" && !this.#demandNames.has(name)) {
+      const known = [...this.#demandNames].join(", ") || "none";
+      const message = `added: no Demand "${name}" has been announced. These have: ${known}.`;
+      throw new SdkError("INVALID_OPTION", message);
+    }
+    await this.#settle();
+    return [...this.#items.values()].flatMap(({ demand, ...item }) =>
+      demand === name ? [item] : [],
+    );
+  }
+
+  async advance(durationMs: number): Promise<void> {
+    const { node } = this;
+    const endMs = node.clock.nowMs() + durationMs;
+    await checkEventLoop();
+    // The queue first gets all earlier adds, so that their priorities and keys take effect.
+    await this.#settle();
+    await this.#working(async () => {
+      do await this.#settle(true);
+      while (this.node === node && node.clock.fireNext(endMs));
+      node.clock.advanceTo(Math.max(endMs, node.clock.nowMs()));
+      node.sweepSessions();
+      await this.#settle(true);
+    });
+  }
+
+  async reset(options: TestOptions): Promise<void> {
+    await checkEventLoop();
+    const next = new TestNode(options, this.#warn, this.#stir);
+    this.#configure(next);
+    this.node.setWorking(false);
+    await this.#settle();
+    const [old, movers] = [this.node, [...this.#movers]];
+    this.node = next;
+    this.#configure();
+    // The old streams stay until they have reported the end of their items.
+    old.close();
+    await this.#settle();
+    this.#items.clear();
+    this.#tasks.clear();
+    await Promise.all(movers.map(async (move) => move()));
+    await this.#settle();
+  }
+
+  readonly #stir = (): void => {
+    this.#activity += 1;
+  };
+
+  async #working<T>(action: () => Promise<T>): Promise<T> {
+    if (++this.#waiterCount === 1) this.node.setWorking(true);
+    try {
+      return await action();
+    } finally {
+      if (--this.#waiterCount === 0) this.node.setWorking(false);
+    }
+  }
+
+  #configure(node = this.node): void {
+    const demands = new Map([...this.#demands].map((spec) => [spec.name, spec]));
+    node.configure({
+      demands: [...demands.values()],
+      capabilities: [...this.#capabilities.values()],
+    });
+    node.setWorking(this.#waiterCount > 0);
+  }
+
+  #endpoint<Command, Event>(
+    createHandler: HandlerFactory<Command, Event>,
+    remove: () => void,
+  ): Endpoint<Command, Event> {
+    try {
+      this.#configure();
+    } catch (error) {
+      remove();
+      throw error;
+    }
+    const open = (listener: StreamListener<Event>) => {
+      const { node } = this;
+      const move = () => stream.cancel();
+      const stream = new LocalStream(Promise.resolve(createHandler), {
+        onEvent: (event) => {
+          this.#stir();
+          listener.onEvent(event);
+        },
+        onEnd: (end) => {
+          this.#movers.delete(move);
+          // No manifest will change, so a refused stream is not tried again.
+          listener.onEnd({ ...end, kind: this.node === node ? "failed" : "moved" });
+        },
+      });
+      this.#movers.add(move);
+      return stream;
+    };
+    const close = async () => {
+      remove();
+      this.#configure();
+    };
+    return { open, close };
+  }
+
+  /** @throws {SdkError} `TEST_TIMEOUT`. */
+  async #settle(waitsForTasks = false): Promise<void> {
+    const { timeoutMs } = this.node;
+    const deadlineMs = performance.now() + timeoutMs;
+    for (let quiet = 0; quiet < quietTurns; ) {
+      const before = this.#activity;
+      await nextTurn();
+      const task = waitsForTasks && [...this.#tasks].find((it) => it.awaitedCount === 0);
+      quiet = task || this.#activity !== before ? 0 : quiet + 1;
+      if (quiet === 0 && performance.now() > deadlineMs) {
+        const message =
+          `The work that is due has not ended after ${timeoutMs} ms of real time` +
+          `${task ? `, and ${task.title} still runs` : ""}. Look for a function that never ` +
+          "returns or for items that add items without end, or raise timeoutMs in `reset`.";
+        throw new SdkError("TEST_TIMEOUT", message);
+      }
+      // A function that waits for real I/O should have the processor.
+      if (task && this.#activity === before) await sleep(1);
+    }
+  }
+}
+
+/** With a fake `setImmediate` no command would arrive, and a test would pass without any work. */
+async function checkEventLoop(): Promise<void> {
+  const isReal = new Promise((resolve) => setImmediate(() => resolve(true)));
+  if (await Promise.race([isReal, nextTurn(false)])) return;
+  const message = "Fake timers have replaced setImmediate, which Spillway needs. Fake only Date.";
+  throw new SdkError("INVALID_OPTION", message);
+}

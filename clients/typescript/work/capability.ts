@@ -1,0 +1,238 @@
+/**
+ * The provider's API. It takes an item whenever a slot is free, and runs the program's function.
+ */
+import type { ApplicationError } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { MessageCodec, MessageInput } from "../../../sidecar/contract/message-codec.ts";
+import { apiLimits } from "../../../sidecar/http/limits.ts";
+import type { CapabilityFunction, CapabilityOptions, WorkContext } from "./capability-options.ts";
+import { resolveGraceMs, type CloseOptions } from "../close-options.ts";
+import { resolveProgramContract } from "./contract-options.ts";
+import { resolveSettings } from "./demand-options.ts";
+import { capabilitySettings } from "../../../resources/settings/index.ts";
+import { checkFunction, checkOptions, type OptionTypes } from "../option-types.ts";
+import { thisProgram, type BackendHold, type Host } from "../program.ts";
+import { truncate } from "../error-chain.ts";
+import { SdkError } from "../sdk-error.ts";
+import { StuckAttempts } from "./stuck-attempts.ts";
+import { startSpan } from "./tracing.ts";
+import { validatePayloadSize } from "./work-backend.ts";
+import { toApplicationError, RejectError, RetryableError } from "./work-error.ts";
+import { type Attempt, type Settlement, Worker } from "./worker.ts";
+
+const optionTypes: OptionTypes<CapabilityOptions<unknown, unknown>> = {
+  json: "string",
+  request: "unchecked",
+  response: "unchecked",
+  name: "string",
+  concurrency: "unchecked",
+  maxDemands: "unchecked",
+  middleware: "function",
+  exitWhenStuckMs: "number",
+};
+
+const dayMs = 86_400_000;
+
+/** Does work for every Demand with the same contract. It starts at once. */
+export class Capability<Req = unknown, Res = unknown> {
+  /** The name, as in manifests and in `spillway status`. */
+  readonly name: string;
+  readonly #request: MessageCodec<Req>;
+  readonly #response: MessageCodec<Res>;
+  readonly #function: CapabilityFunction<Req, Res>;
+  readonly #host: Host;
+  readonly #hold: BackendHold;
+  readonly #worker: Worker;
+  #closed: Promise<void> | undefined;
+  #hasWarnedOfMismatch = false;
+
+  /**
+   * @param work does one item. Up to `concurrency` calls run at once.
+   * @param host the program it belongs to. Tests pass their own.
+   * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
+   */
+  constructor(
+    options: CapabilityOptions<Req, Res>,
+    work: CapabilityFunction<Req, NoInfer<Res>>,
+    host: Host = thisProgram,
+  ) {
+    const contract = resolveProgramContract(options);
+    const { middleware, exitWhenStuckMs } = options;
+    checkOptions("new Capability", options, optionTypes);
+    checkFunction("The second argument", work);
+    if (middleware !== undefined) checkFunction("middleware", middleware);
+    if (exitWhenStuckMs !== undefined && !(exitWhenStuckMs >= 0 && exitWhenStuckMs <= dayMs)) {
+      const message = `exitWhenStuckMs is ${exitWhenStuckMs}. It must be from 0 to ${dayMs}.`;
+      throw new SdkError("INVALID_OPTION", message);
+    }
+    this.#request = contract.request;
+    this.#response = contract.response;
+    this.#function =
+      middleware === undefined
+        ? work
+        : (item, context) => middleware(item, context, async () => work(item, context));
+    this.name = contract.name;
+    const spec = {
+      name: this.name,
+      contract: contract.spec,
+      settings: resolveSettings(capabilitySettings, {
+        concurrency: options.concurrency,
+        maxDemands: options.maxDemands,
+      }),
+    };
+    this.#host = host;
+    this.#hold = host.acquire();
+    this.#worker = new Worker(spec, {
+      endpoint: this.#hold.backend.openCapability(spec),
+      run: (attempt) =>
+        host.testMode?.run(`the Capability ${this.name}`, () => this.#tracedAttempt(attempt)) ??
+        this.#tracedAttempt(attempt),
+      warn: host.warn,
+      stuck: new StuckAttempts(spec, host.warn, exitWhenStuckMs),
+    });
+  }
+
+  /**
+   * Takes no new items and waits for the current ones. After `graceMs` it aborts `signal` and gives
+   * the rest back, so that other workers do them. This does not count as an attempt.
+   * @throws {SdkError} `INVALID_OPTION`.
+   */
+  close(options: CloseOptions = {}): Promise<void> {
+    const graceMs = resolveGraceMs(options);
+    this.#closed ??= this.#close(graceMs);
+    return this.#closed;
+  }
+
+  /** Calls `close()`, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #close(graceMs: number): Promise<void> {
+    await this.#worker.close(graceMs);
+    await this.#hold.release();
+  }
+
+  #tracedAttempt(attempt: Attempt): Promise<Settlement> {
+    const { ticket, traceparent } = attempt.item;
+    const span = startSpan("process", this.name, traceparent);
+    if (span === undefined) return this.#attempt(attempt);
+    return span.run(async () => {
+      const settlement = await this.#attempt(attempt);
+      span.end(ticket, errorCodeOf(settlement));
+      return settlement;
+    });
+  }
+
+  /** Runs the function on one item. Never rejects. */
+  async #attempt(attempt: Attempt): Promise<Settlement> {
+    let item: Req;
+    try {
+      item = this.#request.fromBinary(attempt.item.request);
+    } catch (error) {
+      return this.#failed(attempt, this.#unreadable(error));
+    }
+    try {
+      const work = this.#function;
+      return {
+        case: "complete",
+        value: this.#encode(attempt, await work(item, contextOf(attempt))),
+      };
+    } catch (error) {
+      return this.#failed(attempt, isInspectable(error) ? error : new Error("(no text)"));
+    }
+  }
+
+  /** @throws {RejectError} because another attempt would repeat the work, and fail alike. */
+  #encode({ item }: Attempt, result: MessageInput<Res>): Uint8Array {
+    let code = "INVALID_PAYLOAD";
+    let problem: string | undefined;
+    try {
+      const bytes = this.#response.toBinary(this.#response.create(result));
+      problem = validatePayloadSize(bytes);
+      if (problem === undefined) return bytes;
+      code = "PAYLOAD_TOO_LARGE";
+    } catch (error) {
+      problem =
+        `The result is not a valid ${this.#response.typeName}: ` +
+        `${toApplicationError(error).message}. Return a value that the contract can encode.`;
+    }
+    const message = `Item ${item.ticket} of the Capability ${this.name} is given up. ${problem}`;
+    this.#host.warn({ code: "ATTEMPT_FAILED", message });
+    throw new RejectError(code, problem);
+  }
+
+  /** The item was validated when it was added, so this program is at fault. Others may read it. */
+  #unreadable(cause: unknown): RetryableError {
+    const message =
+      `A worker of the Capability ${this.name} cannot read an item as ` +
+      `${this.#request.typeName} (${toApplicationError(cause).message}), because its generated code ` +
+      "does not match the contract. Generate the code again from the .proto files of the " +
+      "contract.";
+    if (!this.#hasWarnedOfMismatch) this.#host.warn({ code: "CONTRACT_MISMATCH", message, cause });
+    this.#hasWarnedOfMismatch = true;
+    return new RetryableError("CONTRACT_MISMATCH", message);
+  }
+
+  #failed(attempt: Attempt, thrown: unknown): Settlement {
+    const error: ApplicationError = {
+      $typeName: "spillway.app.v1.ApplicationError",
+      ...toApplicationError(thrown),
+    };
+    if (thrown instanceof RejectError) return { case: "reject", value: error };
+    const isExpected = thrown instanceof RetryableError;
+    if (!isExpected && !attempt.isAborted) {
+      const { ticket, attempt: number } = attempt.item;
+      const message = `Attempt ${number} at item ${ticket} of the Capability ${this.name} failed.`;
+      this.#host.warn({ code: "ATTEMPT_FAILED", message, cause: thrown });
+    }
+    const delayMs = isExpected ? clampToUint32(thrown.delayMs) : undefined;
+    const holdKeyMs = isExpected ? clampToUint32(thrown.holdKeyMs) : undefined;
+    const value = { $typeName: "spillway.app.v1.Fail", error, delayMs, holdKeyMs } as const;
+    return { case: "fail", value };
+  }
+}
+
+function contextOf(attempt: Attempt): WorkContext {
+  const {
+    ticket,
+    attempt: number,
+    holds,
+    scheduledEpochMs,
+    deadlineMs,
+    traceparent,
+  } = attempt.item;
+  return {
+    get signal() {
+      return attempt.signal;
+    },
+    attempt: number,
+    holds,
+    scheduledAt: scheduledEpochMs === undefined ? undefined : new Date(Number(scheduledEpochMs)),
+    ticket,
+    deadlineMs,
+    traceparent,
+    heartbeat: (progress) =>
+      attempt.heartbeat(progress && truncate(progress, apiLimits.progressLength)),
+  };
+}
+
+/** `instanceof` throws for a revoked proxy. */
+function isInspectable(thrown: unknown): boolean {
+  try {
+    void (thrown instanceof Error);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function errorCodeOf(settlement: Settlement): string | undefined {
+  if (settlement.case === "reject") return settlement.value.code;
+  return settlement.case === "fail" ? settlement.value.error?.code : undefined;
+}
+
+function clampToUint32(value: number | undefined): number | undefined {
+  return value === undefined
+    ? undefined
+    : Math.min(Math.max(0, Math.ceil(value) || 0), 2 ** 32 - 1);
+}

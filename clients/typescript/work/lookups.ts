@@ -1,0 +1,125 @@
+/** The lookups of a producer. They only read, so they are sent again on the next stream. */
+import type { LookedUp, Lookup } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { MessageCodec } from "../../../sidecar/contract/message-codec.ts";
+import { apiLimits } from "../../../sidecar/http/limits.ts";
+import { type ItemState, itemStates } from "../../../sidecar/work/core/item.ts";
+import { SdkError } from "../sdk-error.ts";
+import { decodeOutcome, type Outcome, type SystemError } from "./outcome.ts";
+
+/** An item at the moment of its lookup. */
+export interface ItemStatus<Res> {
+  /** It waits for a worker if it is `ready`, for its time if `delayed`, and runs if `leased`. */
+  readonly state: ItemState;
+  /** The attempts that have begun since it was added or last redriven. */
+  readonly attempts: number;
+  /** How many of them have failed. */
+  readonly failedAttempts: number;
+  /** The text of the running attempt's last `heartbeat`. */
+  readonly progress: string | undefined;
+  /** Undefined until the item has finished. */
+  readonly outcome: Outcome<Res> | undefined;
+}
+
+/** A sidecar gives up on an absent queue before this time. */
+const timeoutMs = 20_000;
+
+const unreachable: SystemError = {
+  code: "SIDECAR_UNREACHABLE",
+  message: `The sidecar has not responded to a lookup for ${timeoutMs / 1_000} s.`,
+};
+
+type Response = LookedUp["kind"];
+
+interface Pending {
+  readonly ticket: string;
+  readonly end: (response: Response) => void;
+}
+
+/** Sends lookups within the stream's limit, and matches their responses. */
+export class Lookups {
+  readonly #unsent = new Set<Pending>();
+  /** A lookup that has timed out stays here, because the sidecar still counts it. */
+  readonly #sent = new Map<bigint, Pending>();
+  #send: ((lookup: Lookup) => void) | undefined;
+  #refusal: SystemError | undefined;
+  #isClosed = false;
+  #lastNumber = 0n;
+
+  /** Never rejects. */
+  lookup(ticket: string): Promise<Response> {
+    if (this.#refusal !== undefined) return Promise.resolve(refused(this.#refusal));
+    // Tickets come from visitors, and an oversized message would end the stream for all its items.
+    if (typeof ticket !== "string" || ticket.length > apiLimits.tokenLength) {
+      return Promise.resolve(refused({ code: "UNKNOWN_TICKET", message: "" }));
+    }
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => end(refused(unreachable)), timeoutMs);
+      const end = (response: Response): void => {
+        clearTimeout(timer);
+        this.#unsent.delete(pending);
+        resolve(response);
+      };
+      const pending = { ticket, end };
+      this.#unsent.add(pending);
+      this.#flush();
+    });
+  }
+
+  /** A stream has opened. */
+  connect(send: (lookup: Lookup) => void): void {
+    if (this.#isClosed) return;
+    this.#send = send;
+    this.#refusal = undefined;
+    this.#flush();
+  }
+
+  /** @param refusal fails all lookups until a stream opens. Without it they wait for one. */
+  disconnect(refusal: SystemError | undefined, isFinal = false): void {
+    if (this.#isClosed) return;
+    this.#isClosed = isFinal;
+    this.#send = undefined;
+    this.#refusal = refusal;
+    for (const pending of this.#sent.values()) this.#unsent.add(pending);
+    this.#sent.clear();
+    if (refusal !== undefined) for (const { end } of this.#unsent) end(refused(refusal));
+  }
+
+  onResponse({ number, kind }: LookedUp): void {
+    this.#sent.get(number)?.end(kind);
+    this.#sent.delete(number);
+    this.#flush();
+  }
+
+  #flush(): void {
+    for (const pending of this.#unsent) {
+      if (this.#send === undefined || this.#sent.size >= apiLimits.pendingLookups) return;
+      const number = ++this.#lastNumber;
+      this.#unsent.delete(pending);
+      this.#sent.set(number, pending);
+      this.#send({ $typeName: "spillway.app.v1.Lookup", number, ticket: pending.ticket });
+    }
+  }
+}
+
+/** @throws {SdkError} `LOOKUP_FAILED`. */
+export function itemStatusOf<Res>(
+  codec: MessageCodec<Res>,
+  response: Response,
+): ItemStatus<Res> | undefined {
+  if (response.case === "item") {
+    const { attempts, failedAttempts, progress, outcome } = response.value;
+    const state = itemStates.find((it) => it === response.value.state) ?? "ready";
+    const decoded = outcome && decodeOutcome(codec, outcome);
+    return { state, attempts, failedAttempts, progress, outcome: decoded };
+  }
+  const { code = "INTERNAL", message = "" } = response.value ?? {};
+  if (code === "UNKNOWN_TICKET" || code === "OUTCOME_DROPPED") return undefined;
+  throw new SdkError("LOOKUP_FAILED", message, { refusal: { code, message } });
+}
+
+function refused(refusal: SystemError): Response {
+  return {
+    case: "refusal",
+    value: { $typeName: "spillway.app.v1.Refusal", ...refusal, retryAfterMs: 0 },
+  };
+}

@@ -1,0 +1,119 @@
+/**
+ * The errors that a capability function throws to say how an item ended. Any other error is a
+ * failed attempt that may be retried: a bug or a lost database should not lose the item.
+ */
+import { jsonExcess } from "../../../runtime/pure/value-count.ts";
+import type { ApplicationErrorInfo } from "../../../sidecar/work/service/work-service.ts";
+import { codeOfChain, errorChain, formatCauses, formatStacks, truncate } from "../error-chain.ts";
+
+/** Options of an error that a worker throws. */
+export interface WorkErrorOptions extends ErrorOptions {
+  /**
+   * More about the error, for the producer: any JSON value of at most 16 KiB and 100 levels. Other
+   * values are left out, and the message says so.
+   */
+  readonly details?: unknown;
+}
+
+/**
+ * Throw this if the work can never succeed. The item is given up at once, and the producer gets the
+ * error.
+ */
+export class RejectError extends Error {
+  override readonly name = "RejectError";
+  readonly code: string;
+  readonly details: unknown;
+
+  /**
+   * @param code your own code, at most 64 characters, for example `NOT_AN_IMAGE`.
+   * @param message a sentence for the producer, at most 4,096 characters.
+   */
+  constructor(code: string, message: string, options?: WorkErrorOptions) {
+    super(message, options);
+    this.code = code;
+    this.details = options?.details;
+  }
+}
+
+/** Throw this if the work failed but may succeed later. You can set a code, details and a delay. */
+export class RetryableError extends Error {
+  override readonly name = "RetryableError";
+  readonly code: string;
+  readonly details: unknown;
+  /** Delay before the next attempt, in ms. @default `retry.backoff` of the Demand */
+  readonly delayMs: number | undefined;
+  /**
+   * No item with this item's fairness key starts for this long, in ms, and the attempt is not
+   * counted. Use it for a 429 of another API. Items without a fairness key share one. If each pod
+   * has its own queue, only the item's queue holds the key. @default none
+   */
+  readonly holdKeyMs: number | undefined;
+
+  /**
+   * @param code your own code, at most 64 characters, for example `DATABASE_UNAVAILABLE`.
+   * @param message a sentence for the producer, at most 4,096 characters.
+   */
+  constructor(
+    code: string,
+    message: string,
+    options?: WorkErrorOptions & { readonly delayMs?: number; readonly holdKeyMs?: number },
+  ) {
+    super(message, options);
+    this.code = code;
+    this.details = options?.details;
+    this.delayMs = options?.delayMs;
+    this.holdKeyMs = options?.holdKeyMs;
+  }
+}
+
+/** The limits on an error's code, message and JSON details. Source: work.proto. */
+const errorLimits = { code: 64, message: 4_096, detailsBytes: 16_384, detailsDepth: 100 } as const;
+
+/**
+ * Converts a thrown value to the error that is sent to the queue, truncated to the limits. Only the
+ * stack has the causes of a RejectError, because programs show its message to their users.
+ */
+export function toApplicationError(thrown: unknown): ApplicationErrorInfo {
+  const isRejection = thrown instanceof RejectError;
+  const known = isRejection || thrown instanceof RetryableError;
+  const details = known ? encodeDetails(thrown.details) : { text: "", note: "" };
+  const chain = errorChain(thrown);
+  const end = details.note + (isRejection ? "" : formatCauses(chain));
+  return {
+    code: truncate(known ? thrown.code : codeOfChain(chain), errorLimits.code),
+    message: truncate(chain[0].message, errorLimits.message - end.length) + end,
+    retryable: !isRejection,
+    details: details.text,
+    stack: formatStacks(chain),
+  };
+}
+
+/** Serializes details as JSON. If they cannot be sent, `note` says why, for the message. */
+function encodeDetails(details: unknown): { readonly text: string; readonly note: string } {
+  const omitted = (reason: string) => ({
+    text: "",
+    note: ` (The details were left out: ${reason}.)`,
+  });
+  if (details === undefined) {
+    return { text: "", note: "" };
+  }
+  try {
+    const text: unknown = JSON.stringify(details);
+    if (typeof text !== "string") {
+      return omitted("they are not valid JSON");
+    }
+    const sizeBytes = Buffer.byteLength(text);
+    if (sizeBytes > errorLimits.detailsBytes) {
+      return omitted(
+        `they have ${sizeBytes} bytes, but at most ${errorLimits.detailsBytes} are allowed`,
+      );
+    }
+    const limits = { maxDepth: errorLimits.detailsDepth, maxValues: Infinity };
+    return jsonExcess(Buffer.from(text), limits) !== undefined
+      ? omitted(`they have more than ${errorLimits.detailsDepth} levels`)
+      : { text, note: "" };
+  } catch {
+    // Details that cannot be serialized (a cycle, a bigint) must not hide their error.
+    return omitted("they are not valid JSON");
+  }
+}

@@ -1,0 +1,128 @@
+import { create } from "@bufbuild/protobuf";
+import { BytesValueSchema, StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { Capability, RejectError } from "../../../../../clients/typescript/index.ts";
+import { type FakeCapabilityEndpoint, FakeHost } from "../../../../support/fake-work-backend.ts";
+
+function open(work: unknown, options: object = { json: "mail" }) {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const host = new FakeHost();
+  const capability = new Capability(options as never, work as never, host);
+  const link = host.capabilityEndpoints[0] as FakeCapabilityEndpoint;
+  const deliver = () => link.deliver(Buffer.from("json" in options ? "1" : ""));
+  const settle = async () => {
+    await deliver();
+    await vi.advanceTimersByTimeAsync(0);
+    return link.settled.at(-1);
+  };
+  return { host, capability, link, deliver, settle };
+}
+
+const cycle: Record<string, unknown> = {};
+cycle["self"] = cycle;
+const texts = { request: Text, response: Text };
+
+test.each([
+  [{ id: 1n }, undefined, "BigInt"],
+  [cycle, undefined, "circular"],
+  [create(BytesValueSchema), texts, "BytesValue"],
+  ["done", texts, "string"],
+])(
+  "a result that cannot be encoded is dead at once, with the reason (%#)",
+  async (result, options, reason) => {
+    const { settle, host } = open(() => result, options);
+    const message = expect.stringContaining(reason);
+    expect(await settle()).toMatchObject({
+      case: "reject",
+      value: { code: "INVALID_PAYLOAD", message },
+    });
+    expect(host.warnings).toMatchObject([{ message }]);
+  },
+);
+
+test("any callable does the work, and a generator, which would not, is refused", async () => {
+  const double = async (item: number) => 2 * item;
+  const callables = [double.bind(null), new Proxy(double, {}), (it: number) => double(it), () => 2];
+  for (const work of callables) {
+    expect(await open(work).settle()).toEqual({ case: "complete", value: Buffer.from("2") });
+  }
+  expect(() => open(async function* () {})).toThrow(/generator/);
+});
+
+test("a thrown value that cannot even be inspected fails its attempt", async () => {
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+  expect(await open(() => Promise.reject(proxy as Error)).settle()).toMatchObject({ case: "fail" });
+});
+
+test.each([{ concurency: 2 }, { middleware: [] }, { exitWhenStuckMs: -1 }])(
+  "a wrong option is refused by its name: %o",
+  (option) => {
+    expect(() => open(() => 1, { json: "mail", ...option })).toThrow(Object.keys(option)[0]);
+  },
+);
+
+test("a middleware runs around each attempt, and decides how it ends", async () => {
+  const steps: string[] = [];
+  const middleware = async (
+    item: number,
+    context: { ticket: string },
+    next: () => Promise<number>,
+  ) => {
+    steps.push(`before ${context.ticket}`);
+    const result = await next().catch(() => Promise.reject(new RejectError("MAPPED", "")));
+    return result + item;
+  };
+  const work = vi.fn(() => steps.push("work"));
+  const { settle } = open(work, { json: "mail", middleware });
+  expect(await settle()).toEqual({ case: "complete", value: Buffer.from("3") });
+  work.mockImplementation(() => JSON.parse("{"));
+  expect(await settle()).toMatchObject({ case: "reject", value: { code: "MAPPED" } });
+  expect(steps).toEqual(["before t1", "work", "before t2"]);
+});
+
+describe("functions that ignore their signal", () => {
+  async function stuck(options: object) {
+    const exit = vi.spyOn(process, "exit").mockImplementation(() => undefined as never);
+    onTestFinished(() => exit.mockRestore());
+    const ends: (() => void)[] = [];
+    const work = () => new Promise<void>((resolve) => ends.push(resolve));
+    const opened = open(work, { json: "mail", concurrency: 2, ...options });
+    const hang = async () => {
+      opened.link.send({ case: "cancellation", value: { delivery: await opened.deliver() } });
+    };
+    const exitsWithin = async (durationMs: number) => {
+      await vi.advanceTimersByTimeAsync(durationMs);
+      await new Promise(setImmediate);
+      return exit.mock.calls.flat();
+    };
+    await hang();
+    await hang();
+    return { ...opened, ends, hang, exitsWithin };
+  }
+
+  test("cause a warning each, and no exit without the option", async () => {
+    const { host, ends, exitsWithin } = await stuck({});
+    ends[0]?.();
+    expect(await exitsWithin(3_600_000)).toEqual([]);
+    expect(host.warnings).toEqual([
+      { code: "ATTEMPT_STUCK", message: expect.stringContaining("t2") },
+    ]);
+  });
+
+  test("end the process once they have held all slots for exitWhenStuckMs", async () => {
+    const { ends, hang, exitsWithin } = await stuck({ exitWhenStuckMs: 60_000 });
+    expect(await exitsWithin(59_000)).toEqual([]);
+    ends[0]?.();
+    expect(await exitsWithin(120_000)).toEqual([]);
+    await hang();
+    expect(await exitsWithin(60_000)).toEqual([1]);
+  });
+
+  test("do not end a process that is closing the Capability", async () => {
+    const { capability, exitsWithin } = await stuck({ exitWhenStuckMs: 1_000 });
+    void capability.close();
+    expect(await exitsWithin(60_000)).toEqual([]);
+  });
+});
