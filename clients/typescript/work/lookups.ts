@@ -96,7 +96,12 @@ export class Lookups {
       const number = ++this.#lastNumber;
       this.#unsent.delete(pending);
       this.#sent.set(number, pending);
-      this.#send({ $typeName: "spillway.app.v1.Lookup", number, ticket: pending.ticket });
+      this.#send({
+        $typeName: "spillway.app.v1.Lookup",
+        number,
+        ticket: pending.ticket,
+        cancel: false,
+      });
     }
   }
 }

@@ -248,6 +248,7 @@ export class Producer<Item> {
       number,
       request,
       repeat: add.wasSent,
+      withoutOutcome: false,
       confirmedThrough: BigInt(this.#confirmedThrough),
       idempotencyKey: options.idempotencyKey,
       orderingKey: options.orderingKey,

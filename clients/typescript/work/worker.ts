@@ -166,6 +166,8 @@ export class Worker {
         warn({ code: code === "CONTRACT_MISMATCH" ? code : "REFUSED", message });
         break;
       }
+      case "concurrency":
+        break;
       case "drained":
         this.#drained.resolve();
         break;

@@ -121,6 +121,7 @@ export function readOpenProducer(from: WireReader, end: number): pb.OpenProducer
 
 export function writeAdd(to: WireWriter, it: Init<pb.Add>): number {
   const end = to.size;
+  if (it.withoutOutcome !== undefined && it.withoutOutcome !== false) to.bool(112, it.withoutOutcome);
   if (it.runAtEpochMs !== undefined) to.uint64(104, it.runAtEpochMs);
   if (it.uniqueKey !== undefined) to.string(98, it.uniqueKey);
   if (it.fairnessKey !== undefined) to.string(90, it.fairnessKey);
@@ -138,8 +139,8 @@ export function writeAdd(to: WireWriter, it: Init<pb.Add>): number {
 }
 
 export function readAdd(from: WireReader, end: number): pb.Add {
-  from.count(13);
-  const it: pb.Add = { $typeName: "spillway.app.v1.Add", number: 0n, request: noBytes, repeat: false, confirmedThrough: 0n, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined };
+  from.count(14);
+  const it: pb.Add = { $typeName: "spillway.app.v1.Add", number: 0n, request: noBytes, repeat: false, confirmedThrough: 0n, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined, withoutOutcome: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint64(); break;
     case 18: it.request = from.bytes(); break;
@@ -154,6 +155,7 @@ export function readAdd(from: WireReader, end: number): pb.Add {
     case 90: it.fairnessKey = from.string(); break;
     case 98: it.uniqueKey = from.string(); break;
     case 104: it.runAtEpochMs = from.uint64(); break;
+    case 112: it.withoutOutcome = from.bool(); break;
     default: from.skip(tag);
   }
   return it;
@@ -179,17 +181,19 @@ export function readWatch(from: WireReader, end: number): pb.Watch {
 
 export function writeLookup(to: WireWriter, it: Init<pb.Lookup>): number {
   const end = to.size;
+  if (it.cancel !== undefined && it.cancel !== false) to.bool(24, it.cancel);
   if (it.ticket !== undefined && it.ticket !== "") to.string(18, it.ticket);
   if (it.number !== undefined && it.number !== 0n) to.uint64(8, it.number);
   return to.size - end;
 }
 
 export function readLookup(from: WireReader, end: number): pb.Lookup {
-  from.count(2);
-  const it: pb.Lookup = { $typeName: "spillway.app.v1.Lookup", number: 0n, ticket: "" };
+  from.count(3);
+  const it: pb.Lookup = { $typeName: "spillway.app.v1.Lookup", number: 0n, ticket: "", cancel: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint64(); break;
     case 18: it.ticket = from.string(); break;
+    case 24: it.cancel = from.bool(); break;
     default: from.skip(tag);
   }
   return it;
@@ -513,6 +517,7 @@ export function readWorkResponse(from: WireReader, end: number): pb.WorkResponse
 
 export function writeWorkEvent(to: WireWriter, it: Init<pb.WorkEvent>): number {
   const end = to.size;
+  if (it.kind?.case === "concurrency") to.uint32(56, it.kind.value);
   if (it.kind?.case === "drained") to.uint32(50, writeDrained(to, it.kind.value));
   if (it.kind?.case === "suspended") to.uint32(42, app_refusal.writeRefusal(to, it.kind.value));
   if (it.kind?.case === "refused") to.uint32(34, writeSettleRefused(to, it.kind.value));
@@ -532,6 +537,7 @@ export function readWorkEvent(from: WireReader, end: number): pb.WorkEvent {
     case 34: it.kind = { case: "refused", value: readSettleRefused(from, from.end()) }; break;
     case 42: it.kind = { case: "suspended", value: app_refusal.readRefusal(from, from.end()) }; break;
     case 50: it.kind = { case: "drained", value: readDrained(from, from.end()) }; break;
+    case 56: it.kind = { case: "concurrency", value: from.uint32() }; break;
     default: from.skip(tag);
   }
   return it;
@@ -555,6 +561,7 @@ export function readWorkerOpened(from: WireReader, end: number): pb.WorkerOpened
 
 export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   const end = to.size;
+  if (it.isLastAttempt !== undefined && it.isLastAttempt !== false) to.bool(72, it.isLastAttempt);
   if (it.scheduledEpochMs !== undefined) to.uint64(64, it.scheduledEpochMs);
   if (it.holds !== undefined && it.holds !== 0) to.uint32(56, it.holds);
   if (it.traceparent !== undefined) to.string(50, it.traceparent);
@@ -567,8 +574,8 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
 }
 
 export function readItem(from: WireReader, end: number): pb.Item {
-  from.count(8);
-  const it: pb.Item = { $typeName: "spillway.app.v1.Item", delivery: 0n, ticket: "", attempt: 0, request: noBytes, deadlineMs: undefined, traceparent: undefined, holds: 0, scheduledEpochMs: undefined };
+  from.count(9);
+  const it: pb.Item = { $typeName: "spillway.app.v1.Item", delivery: 0n, ticket: "", attempt: 0, request: noBytes, deadlineMs: undefined, traceparent: undefined, holds: 0, scheduledEpochMs: undefined, isLastAttempt: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.delivery = from.uint64(); break;
     case 18: it.ticket = from.string(); break;
@@ -578,6 +585,7 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 50: it.traceparent = from.string(); break;
     case 56: it.holds = from.uint32(); break;
     case 64: it.scheduledEpochMs = from.uint64(); break;
+    case 72: it.isLastAttempt = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

@@ -31,7 +31,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/app/v1/work.proto.
  */
 export const file_spillway_app_v1_work: GenFile = /*@__PURE__*/
-  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSJzChBBcHBsaWNhdGlvbkVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCglyZXRyeWFibGUYAyABKAgSDwoHZGV0YWlscxgEIAEoCRISCgVzdGFjaxgFIAEoCUgAiAEBQggKBl9zdGFjayJDCg5Qcm9kdWNlUmVxdWVzdBIxCghjb21tYW5kcxgBIAMoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlQ29tbWFuZCLpAQoOUHJvZHVjZUNvbW1hbmQSLQoEb3BlbhgBIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5PcGVuUHJvZHVjZXJIABIjCgNhZGQYAiABKAsyFC5zcGlsbHdheS5hcHAudjEuQWRkSAASJwoFd2F0Y2gYAyABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIABIQCgZjYW5jZWwYBCABKAlIABIVCgthY2tub3dsZWRnZRgFIAEoCUgAEikKBmxvb2t1cBgGIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5Mb29rdXBIAEIGCgRraW5kIm4KDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkSDAoEbmFtZRgEIAEoCSLRAwoDQWRkEg4KBm51bWJlchgBIAEoBBIPCgdyZXF1ZXN0GAIgASgMEg4KBnJlcGVhdBgDIAEoCBIZChFjb25maXJtZWRfdGhyb3VnaBgEIAEoBBIcCg9pZGVtcG90ZW5jeV9rZXkYBSABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYBiABKAlIAYgBARIVCghwcmlvcml0eRgHIAEoDUgCiAEBEhUKCGRlbGF5X21zGAggASgESAOIAQESGAoLZGVhZGxpbmVfbXMYCSABKARIBIgBARIYCgt0cmFjZXBhcmVudBgKIAEoCUgFiAEBEhkKDGZhaXJuZXNzX2tleRgLIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYDCABKAlIB4gBARIcCg9ydW5fYXRfZXBvY2hfbXMYDSABKARICIgBAUISChBfaWRlbXBvdGVuY3lfa2V5Qg8KDV9vcmRlcmluZ19rZXlCCwoJX3ByaW9yaXR5QgsKCV9kZWxheV9tc0IOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50Qg8KDV9mYWlybmVzc19rZXlCDQoLX3VuaXF1ZV9rZXlCEgoQX3J1bl9hdF9lcG9jaF9tcyInCgVXYXRjaBIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJIigKBkxvb2t1cBIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJInwKCExvb2tlZFVwEg4KBm51bWJlchgBIAEoBBIrCgRpdGVtGAIgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1TdGF0dXNIABIrCgdyZWZ1c2FsGAMgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIAEIGCgRraW5kIpUBCgpJdGVtU3RhdHVzEg0KBXN0YXRlGAEgASgJEhAKCGF0dGVtcHRzGAIgASgNEhcKD2ZhaWxlZF9hdHRlbXB0cxgDIAEoDRIVCghwcm9ncmVzcxgEIAEoCUgAiAEBEikKB291dGNvbWUYBSABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZUILCglfcHJvZ3Jlc3MiQAoPUHJvZHVjZVJlc3BvbnNlEi0KBmV2ZW50cxgBIAMoCzIdLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlRXZlbnQi/wEKDFByb2R1Y2VFdmVudBIxCgZvcGVuZWQYASABKAsyHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZXJPcGVuZWRIABInCgVhZGRlZBgCIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5BZGRlZEgAEi4KB3JlZnVzZWQYAyABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkUmVmdXNlZEgAEisKB291dGNvbWUYBCABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZUgAEi4KCWxvb2tlZF91cBgFIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5Mb29rZWRVcEgAQgYKBGtpbmQiPwoOUHJvZHVjZXJPcGVuZWQSFwoPd2luZG93X2NvbW1hbmRzGAEgASgNEhQKDHdpbmRvd19ieXRlcxgCIAEoDSInCgVBZGRlZBIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJIkcKCkFkZFJlZnVzZWQSDgoGbnVtYmVyGAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCLCAQoHT3V0Y29tZRIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJEgsKA3J1bhgDIAEoDRIQCghwcm92aWRlchgEIAEoCRIQCgZyZXN1bHQYBSABKAxIABIyCgVlcnJvchgGIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASKgoGc3lzdGVtGAcgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIAEIGCgRraW5kIj0KC1dvcmtSZXF1ZXN0Ei4KCGNvbW1hbmRzGAEgAygLMhwuc3BpbGx3YXkuYXBwLnYxLldvcmtDb21tYW5kItkBCgtXb3JrQ29tbWFuZBIrCgRvcGVuGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLk9wZW5Xb3JrZXJIABIQCgZjcmVkaXQYAiABKA1IABIpCgZzZXR0bGUYAyABKAsyFy5zcGlsbHdheS5hcHAudjEuU2V0dGxlSAASLwoJaGVhcnRiZWF0GAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkhlYXJ0YmVhdEgAEicKBWRyYWluGAUgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkRyYWluSABCBgoEa2luZCJNCgpPcGVuV29ya2VyEhIKCmNhcGFiaWxpdHkYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QipQEKBlNldHRsZRIQCghkZWxpdmVyeRgBIAEoBBISCghjb21wbGV0ZRgCIAEoDEgAEiUKBGZhaWwYAyABKAsyFS5zcGlsbHdheS5hcHAudjEuRmFpbEgAEjMKBnJlamVjdBgEIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASEQoHcmVsZWFzZRgFIAEoCUgAQgYKBGtpbmQihgEKBEZhaWwSMAoFZXJyb3IYASABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvchIVCghkZWxheV9tcxgCIAEoDUgAiAEBEhgKC2hvbGRfa2V5X21zGAMgASgNSAGIAQFCCwoJX2RlbGF5X21zQg4KDF9ob2xkX2tleV9tcyJBCglIZWFydGJlYXQSEAoIZGVsaXZlcnkYASABKAQSFQoIcHJvZ3Jlc3MYAiABKAlIAIgBAUILCglfcHJvZ3Jlc3MiBwoFRHJhaW4iOgoMV29ya1Jlc3BvbnNlEioKBmV2ZW50cxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Xb3JrRXZlbnQisQIKCVdvcmtFdmVudBIvCgZvcGVuZWQYASABKAsyHS5zcGlsbHdheS5hcHAudjEuV29ya2VyT3BlbmVkSAASJQoEaXRlbRgCIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5JdGVtSAASNQoMY2FuY2VsbGF0aW9uGAMgASgLMh0uc3BpbGx3YXkuYXBwLnYxLkNhbmNlbGxhdGlvbkgAEjEKB3JlZnVzZWQYBCABKAsyHi5zcGlsbHdheS5hcHAudjEuU2V0dGxlUmVmdXNlZEgAEi0KCXN1c3BlbmRlZBgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKwoHZHJhaW5lZBgGIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5EcmFpbmVkSABCBgoEa2luZCIjCgxXb3JrZXJPcGVuZWQSEwoLY29uY3VycmVuY3kYASABKA0i5QEKBEl0ZW0SEAoIZGVsaXZlcnkYASABKAQSDgoGdGlja2V0GAIgASgJEg8KB2F0dGVtcHQYAyABKA0SDwoHcmVxdWVzdBgEIAEoDBIYCgtkZWFkbGluZV9tcxgFIAEoDUgAiAEBEhgKC3RyYWNlcGFyZW50GAYgASgJSAGIAQESDQoFaG9sZHMYByABKA0SHwoSc2NoZWR1bGVkX2Vwb2NoX21zGAggASgESAKIAQFCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIVChNfc2NoZWR1bGVkX2Vwb2NoX21zIjAKDENhbmNlbGxhdGlvbhIQCghkZWxpdmVyeRgBIAEoBBIOCgZyZWFzb24YAiABKAkiSgoNU2V0dGxlUmVmdXNlZBIOCgZ0aWNrZXQYASABKAkSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIgkKB0RyYWluZWQyqAEKC1dvcmtTZXJ2aWNlElAKB1Byb2R1Y2USHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlcXVlc3QaIC5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlc3BvbnNlKAEwARJHCgRXb3JrEhwuc3BpbGx3YXkuYXBwLnYxLldvcmtSZXF1ZXN0Gh0uc3BpbGx3YXkuYXBwLnYxLldvcmtSZXNwb25zZSgBMAFiBnByb3RvMw", [file_spillway_app_v1_refusal]);
+  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSJzChBBcHBsaWNhdGlvbkVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCglyZXRyeWFibGUYAyABKAgSDwoHZGV0YWlscxgEIAEoCRISCgVzdGFjaxgFIAEoCUgAiAEBQggKBl9zdGFjayJDCg5Qcm9kdWNlUmVxdWVzdBIxCghjb21tYW5kcxgBIAMoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlQ29tbWFuZCLpAQoOUHJvZHVjZUNvbW1hbmQSLQoEb3BlbhgBIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5PcGVuUHJvZHVjZXJIABIjCgNhZGQYAiABKAsyFC5zcGlsbHdheS5hcHAudjEuQWRkSAASJwoFd2F0Y2gYAyABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIABIQCgZjYW5jZWwYBCABKAlIABIVCgthY2tub3dsZWRnZRgFIAEoCUgAEikKBmxvb2t1cBgGIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5Mb29rdXBIAEIGCgRraW5kIm4KDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkSDAoEbmFtZRgEIAEoCSLqAwoDQWRkEg4KBm51bWJlchgBIAEoBBIPCgdyZXF1ZXN0GAIgASgMEg4KBnJlcGVhdBgDIAEoCBIZChFjb25maXJtZWRfdGhyb3VnaBgEIAEoBBIcCg9pZGVtcG90ZW5jeV9rZXkYBSABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYBiABKAlIAYgBARIVCghwcmlvcml0eRgHIAEoDUgCiAEBEhUKCGRlbGF5X21zGAggASgESAOIAQESGAoLZGVhZGxpbmVfbXMYCSABKARIBIgBARIYCgt0cmFjZXBhcmVudBgKIAEoCUgFiAEBEhkKDGZhaXJuZXNzX2tleRgLIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYDCABKAlIB4gBARIcCg9ydW5fYXRfZXBvY2hfbXMYDSABKARICIgBARIXCg93aXRob3V0X291dGNvbWUYDiABKAhCEgoQX2lkZW1wb3RlbmN5X2tleUIPCg1fb3JkZXJpbmdfa2V5QgsKCV9wcmlvcml0eUILCglfZGVsYXlfbXNCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIPCg1fZmFpcm5lc3Nfa2V5Qg0KC191bmlxdWVfa2V5QhIKEF9ydW5fYXRfZXBvY2hfbXMiJwoFV2F0Y2gSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCSI4CgZMb29rdXASDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCRIOCgZjYW5jZWwYAyABKAgifAoITG9va2VkVXASDgoGbnVtYmVyGAEgASgEEisKBGl0ZW0YAiABKAsyGy5zcGlsbHdheS5hcHAudjEuSXRlbVN0YXR1c0gAEisKB3JlZnVzYWwYAyABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAQgYKBGtpbmQilQEKCkl0ZW1TdGF0dXMSDQoFc3RhdGUYASABKAkSEAoIYXR0ZW1wdHMYAiABKA0SFwoPZmFpbGVkX2F0dGVtcHRzGAMgASgNEhUKCHByb2dyZXNzGAQgASgJSACIAQESKQoHb3V0Y29tZRgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lQgsKCV9wcm9ncmVzcyJACg9Qcm9kdWNlUmVzcG9uc2USLQoGZXZlbnRzGAEgAygLMh0uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VFdmVudCL/AQoMUHJvZHVjZUV2ZW50EjEKBm9wZW5lZBgBIAEoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlck9wZW5lZEgAEicKBWFkZGVkGAIgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkFkZGVkSAASLgoHcmVmdXNlZBgDIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5BZGRSZWZ1c2VkSAASKwoHb3V0Y29tZRgEIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lSAASLgoJbG9va2VkX3VwGAUgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkxvb2tlZFVwSABCBgoEa2luZCI/Cg5Qcm9kdWNlck9wZW5lZBIXCg93aW5kb3dfY29tbWFuZHMYASABKA0SFAoMd2luZG93X2J5dGVzGAIgASgNIicKBUFkZGVkEg4KBm51bWJlchgBIAEoBBIOCgZ0aWNrZXQYAiABKAkiRwoKQWRkUmVmdXNlZBIOCgZudW1iZXIYASABKAQSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIsIBCgdPdXRjb21lEg4KBm51bWJlchgBIAEoBBIOCgZ0aWNrZXQYAiABKAkSCwoDcnVuGAMgASgNEhAKCHByb3ZpZGVyGAQgASgJEhAKBnJlc3VsdBgFIAEoDEgAEjIKBWVycm9yGAYgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIqCgZzeXN0ZW0YByABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAQgYKBGtpbmQiPQoLV29ya1JlcXVlc3QSLgoIY29tbWFuZHMYASADKAsyHC5zcGlsbHdheS5hcHAudjEuV29ya0NvbW1hbmQi2QEKC1dvcmtDb21tYW5kEisKBG9wZW4YASABKAsyGy5zcGlsbHdheS5hcHAudjEuT3BlbldvcmtlckgAEhAKBmNyZWRpdBgCIAEoDUgAEikKBnNldHRsZRgDIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5TZXR0bGVIABIvCgloZWFydGJlYXQYBCABKAsyGi5zcGlsbHdheS5hcHAudjEuSGVhcnRiZWF0SAASJwoFZHJhaW4YBSABKAsyFi5zcGlsbHdheS5hcHAudjEuRHJhaW5IAEIGCgRraW5kIk0KCk9wZW5Xb3JrZXISEgoKY2FwYWJpbGl0eRgBIAEoCRIrCghjb250cmFjdBgCIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5Db250cmFjdCKlAQoGU2V0dGxlEhAKCGRlbGl2ZXJ5GAEgASgEEhIKCGNvbXBsZXRlGAIgASgMSAASJQoEZmFpbBgDIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5GYWlsSAASMwoGcmVqZWN0GAQgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIRCgdyZWxlYXNlGAUgASgJSABCBgoEa2luZCKGAQoERmFpbBIwCgVlcnJvchgBIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9yEhUKCGRlbGF5X21zGAIgASgNSACIAQESGAoLaG9sZF9rZXlfbXMYAyABKA1IAYgBAUILCglfZGVsYXlfbXNCDgoMX2hvbGRfa2V5X21zIkEKCUhlYXJ0YmVhdBIQCghkZWxpdmVyeRgBIAEoBBIVCghwcm9ncmVzcxgCIAEoCUgAiAEBQgsKCV9wcm9ncmVzcyIHCgVEcmFpbiI6CgxXb3JrUmVzcG9uc2USKgoGZXZlbnRzGAEgAygLMhouc3BpbGx3YXkuYXBwLnYxLldvcmtFdmVudCLIAgoJV29ya0V2ZW50Ei8KBm9wZW5lZBgBIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5Xb3JrZXJPcGVuZWRIABIlCgRpdGVtGAIgASgLMhUuc3BpbGx3YXkuYXBwLnYxLkl0ZW1IABI1CgxjYW5jZWxsYXRpb24YAyABKAsyHS5zcGlsbHdheS5hcHAudjEuQ2FuY2VsbGF0aW9uSAASMQoHcmVmdXNlZBgEIAEoCzIeLnNwaWxsd2F5LmFwcC52MS5TZXR0bGVSZWZ1c2VkSAASLQoJc3VzcGVuZGVkGAUgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIABIrCgdkcmFpbmVkGAYgASgLMhguc3BpbGx3YXkuYXBwLnYxLkRyYWluZWRIABIVCgtjb25jdXJyZW5jeRgHIAEoDUgAQgYKBGtpbmQiIwoMV29ya2VyT3BlbmVkEhMKC2NvbmN1cnJlbmN5GAEgASgNIv4BCgRJdGVtEhAKCGRlbGl2ZXJ5GAEgASgEEg4KBnRpY2tldBgCIAEoCRIPCgdhdHRlbXB0GAMgASgNEg8KB3JlcXVlc3QYBCABKAwSGAoLZGVhZGxpbmVfbXMYBSABKA1IAIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgBiAEBEg0KBWhvbGRzGAcgASgNEh8KEnNjaGVkdWxlZF9lcG9jaF9tcxgIIAEoBEgCiAEBEhcKD2lzX2xhc3RfYXR0ZW1wdBgJIAEoCEIOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50QhUKE19zY2hlZHVsZWRfZXBvY2hfbXMiMAoMQ2FuY2VsbGF0aW9uEhAKCGRlbGl2ZXJ5GAEgASgEEg4KBnJlYXNvbhgCIAEoCSJKCg1TZXR0bGVSZWZ1c2VkEg4KBnRpY2tldBgBIAEoCRIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwiCQoHRHJhaW5lZDKoAQoLV29ya1NlcnZpY2USUAoHUHJvZHVjZRIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlUmVxdWVzdBogLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlUmVzcG9uc2UoATABEkcKBFdvcmsSHC5zcGlsbHdheS5hcHAudjEuV29ya1JlcXVlc3QaHS5zcGlsbHdheS5hcHAudjEuV29ya1Jlc3BvbnNlKAEwAWIGcHJvdG8z", [file_spillway_app_v1_refusal]);
 
 /**
  * The message types that a program was built with. The sidecar compares them with the manifest, and
@@ -179,7 +179,7 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
     case: "add";
   } | {
     /**
-     * Requests the outcome of an item that was added on an earlier stream.
+     * Requests the outcome of an item, whichever stream or pod has added it.
      *
      * @generated from field: spillway.app.v1.Watch watch = 3;
      */
@@ -187,7 +187,8 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
     case: "watch";
   } | {
     /**
-     * Cancels the item with this ticket. Its outcome shows whether the cancellation was in time.
+     * Cancels an item whose outcome this stream awaits. The outcome shows whether that was in time.
+     * To cancel any other item, use `lookup`.
      *
      * @generated from field: string cancel = 4;
      */
@@ -366,6 +367,14 @@ export type Add = Message<"spillway.app.v1.Add"> & {
    * @generated from field: optional uint64 run_at_epoch_ms = 13;
    */
   runAtEpochMs?: bigint | undefined;
+
+  /**
+   * No `outcome` follows, so no sidecar has to remember the ticket. Set it unless you wait for the
+   * outcome. A `watch` can still request it, for as long as the queue retains it.
+   *
+   * @generated from field: bool without_outcome = 14;
+   */
+  withoutOutcome: boolean;
 };
 
 /**
@@ -376,20 +385,22 @@ export const AddSchema: GenMessage<Add> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 5);
 
 /**
- * Requests the outcome of an item. If the item cannot be found, the outcome says why.
+ * Requests the outcome of an item of the stream's Demand. If the item cannot be found, the outcome
+ * says why.
  *
  * @generated from message spillway.app.v1.Watch
  */
 export type Watch = Message<"spillway.app.v1.Watch"> & {
   /**
-   * Identifies the watch in events. Use the number of the item's add.
+   * Identifies the watch in events. Use the number of the item's add, or take the next number as a
+   * new add would.
    *
    * @generated from field: uint64 number = 1;
    */
   number: bigint;
 
   /**
-   * The ticket from `added`.
+   * The ticket from `added`. At most 512 characters.
    *
    * @generated from field: string ticket = 2;
    */
@@ -423,6 +434,13 @@ export type Lookup = Message<"spillway.app.v1.Lookup"> & {
    * @generated from field: string ticket = 2;
    */
   ticket: string;
+
+  /**
+   * Cancels the item first. If it had ended in another way, the refusal is `ALREADY_ENDED`.
+   *
+   * @generated from field: bool cancel = 3;
+   */
+  cancel: boolean;
 };
 
 /**
@@ -1094,6 +1112,14 @@ export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
      */
     value: Drained;
     case: "drained";
+  } | {
+    /**
+     * The Capability's `concurrency` has changed to this value.
+     *
+     * @generated from field: uint32 concurrency = 7;
+     */
+    value: number;
+    case: "concurrency";
   } | { case: undefined; value?: undefined };
 };
 
@@ -1186,6 +1212,13 @@ export type Item = Message<"spillway.app.v1.Item"> & {
    * @generated from field: optional uint64 scheduled_epoch_ms = 8;
    */
   scheduledEpochMs?: bigint | undefined;
+
+  /**
+   * If this attempt fails, the item is dead, because the Demand's `retry.maxAttempts` is reached.
+   *
+   * @generated from field: bool is_last_attempt = 9;
+   */
+  isLastAttempt: boolean;
 };
 
 /**
@@ -1276,13 +1309,13 @@ export const WorkService: GenService<{
    * Adds items to a Demand and receives their outcomes.
    *
    * Each `add` or `watch` gets one `added` or one `refused`. Each `added` is followed by one
-   * `outcome`. Until its `added` or `refused` arrives, an `add` or `watch` is pending, and counts
-   * against the window in `opened`. With `overflow: Wait`, adds stay pending while the queue is
-   * full.
+   * `outcome`, unless the add has `without_outcome`. Until its `added` or `refused` arrives, an
+   * `add` or `watch` is pending, and counts against the window in `opened`. With `overflow: Wait`,
+   * adds stay pending while the queue is full.
    *
    * Items continue when the stream ends. To reconnect without losing or repeating any, open a new
-   * stream with the same `producer_id`. Send `watch` for each ticket that has no outcome yet, and
-   * send each add that was pending again, with its old number and `repeat`.
+   * stream with the same `producer_id`. Send `watch` for each ticket whose outcome you still await,
+   * and send each add that was pending again, with its old number and `repeat`.
    *
    * If the program half-closes the stream, the sidecar ends it with `OK` after the last outcome.
    *

@@ -68,7 +68,7 @@ class OpenProducer(_message.Message):
     def __init__(self, demand: _Optional[str] = ..., contract: _Optional[_Union[Contract, _Mapping]] = ..., producer_id: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
 
 class Add(_message.Message):
-    __slots__ = ("number", "request", "repeat", "confirmed_through", "idempotency_key", "ordering_key", "priority", "delay_ms", "deadline_ms", "traceparent", "fairness_key", "unique_key", "run_at_epoch_ms")
+    __slots__ = ("number", "request", "repeat", "confirmed_through", "idempotency_key", "ordering_key", "priority", "delay_ms", "deadline_ms", "traceparent", "fairness_key", "unique_key", "run_at_epoch_ms", "without_outcome")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     REPEAT_FIELD_NUMBER: _ClassVar[int]
@@ -82,6 +82,7 @@ class Add(_message.Message):
     FAIRNESS_KEY_FIELD_NUMBER: _ClassVar[int]
     UNIQUE_KEY_FIELD_NUMBER: _ClassVar[int]
     RUN_AT_EPOCH_MS_FIELD_NUMBER: _ClassVar[int]
+    WITHOUT_OUTCOME_FIELD_NUMBER: _ClassVar[int]
     number: int
     request: bytes
     repeat: bool
@@ -95,7 +96,8 @@ class Add(_message.Message):
     fairness_key: str
     unique_key: str
     run_at_epoch_ms: int
-    def __init__(self, number: _Optional[int] = ..., request: _Optional[bytes] = ..., repeat: bool = ..., confirmed_through: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., ordering_key: _Optional[str] = ..., priority: _Optional[int] = ..., delay_ms: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., fairness_key: _Optional[str] = ..., unique_key: _Optional[str] = ..., run_at_epoch_ms: _Optional[int] = ...) -> None: ...
+    without_outcome: bool
+    def __init__(self, number: _Optional[int] = ..., request: _Optional[bytes] = ..., repeat: bool = ..., confirmed_through: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., ordering_key: _Optional[str] = ..., priority: _Optional[int] = ..., delay_ms: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., fairness_key: _Optional[str] = ..., unique_key: _Optional[str] = ..., run_at_epoch_ms: _Optional[int] = ..., without_outcome: bool = ...) -> None: ...
 
 class Watch(_message.Message):
     __slots__ = ("number", "ticket")
@@ -106,12 +108,14 @@ class Watch(_message.Message):
     def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ...) -> None: ...
 
 class Lookup(_message.Message):
-    __slots__ = ("number", "ticket")
+    __slots__ = ("number", "ticket", "cancel")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     TICKET_FIELD_NUMBER: _ClassVar[int]
+    CANCEL_FIELD_NUMBER: _ClassVar[int]
     number: int
     ticket: str
-    def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ...) -> None: ...
+    cancel: bool
+    def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ..., cancel: bool = ...) -> None: ...
 
 class LookedUp(_message.Message):
     __slots__ = ("number", "item", "refusal")
@@ -270,20 +274,22 @@ class WorkResponse(_message.Message):
     def __init__(self, events: _Optional[_Iterable[_Union[WorkEvent, _Mapping]]] = ...) -> None: ...
 
 class WorkEvent(_message.Message):
-    __slots__ = ("opened", "item", "cancellation", "refused", "suspended", "drained")
+    __slots__ = ("opened", "item", "cancellation", "refused", "suspended", "drained", "concurrency")
     OPENED_FIELD_NUMBER: _ClassVar[int]
     ITEM_FIELD_NUMBER: _ClassVar[int]
     CANCELLATION_FIELD_NUMBER: _ClassVar[int]
     REFUSED_FIELD_NUMBER: _ClassVar[int]
     SUSPENDED_FIELD_NUMBER: _ClassVar[int]
     DRAINED_FIELD_NUMBER: _ClassVar[int]
+    CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
     opened: WorkerOpened
     item: Item
     cancellation: Cancellation
     refused: SettleRefused
     suspended: _refusal_pb2.Refusal
     drained: Drained
-    def __init__(self, opened: _Optional[_Union[WorkerOpened, _Mapping]] = ..., item: _Optional[_Union[Item, _Mapping]] = ..., cancellation: _Optional[_Union[Cancellation, _Mapping]] = ..., refused: _Optional[_Union[SettleRefused, _Mapping]] = ..., suspended: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., drained: _Optional[_Union[Drained, _Mapping]] = ...) -> None: ...
+    concurrency: int
+    def __init__(self, opened: _Optional[_Union[WorkerOpened, _Mapping]] = ..., item: _Optional[_Union[Item, _Mapping]] = ..., cancellation: _Optional[_Union[Cancellation, _Mapping]] = ..., refused: _Optional[_Union[SettleRefused, _Mapping]] = ..., suspended: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., drained: _Optional[_Union[Drained, _Mapping]] = ..., concurrency: _Optional[int] = ...) -> None: ...
 
 class WorkerOpened(_message.Message):
     __slots__ = ("concurrency",)
@@ -292,7 +298,7 @@ class WorkerOpened(_message.Message):
     def __init__(self, concurrency: _Optional[int] = ...) -> None: ...
 
 class Item(_message.Message):
-    __slots__ = ("delivery", "ticket", "attempt", "request", "deadline_ms", "traceparent", "holds", "scheduled_epoch_ms")
+    __slots__ = ("delivery", "ticket", "attempt", "request", "deadline_ms", "traceparent", "holds", "scheduled_epoch_ms", "is_last_attempt")
     DELIVERY_FIELD_NUMBER: _ClassVar[int]
     TICKET_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_FIELD_NUMBER: _ClassVar[int]
@@ -301,6 +307,7 @@ class Item(_message.Message):
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
     HOLDS_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_EPOCH_MS_FIELD_NUMBER: _ClassVar[int]
+    IS_LAST_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     delivery: int
     ticket: str
     attempt: int
@@ -309,7 +316,8 @@ class Item(_message.Message):
     traceparent: str
     holds: int
     scheduled_epoch_ms: int
-    def __init__(self, delivery: _Optional[int] = ..., ticket: _Optional[str] = ..., attempt: _Optional[int] = ..., request: _Optional[bytes] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., holds: _Optional[int] = ..., scheduled_epoch_ms: _Optional[int] = ...) -> None: ...
+    is_last_attempt: bool
+    def __init__(self, delivery: _Optional[int] = ..., ticket: _Optional[str] = ..., attempt: _Optional[int] = ..., request: _Optional[bytes] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., holds: _Optional[int] = ..., scheduled_epoch_ms: _Optional[int] = ..., is_last_attempt: bool = ...) -> None: ...
 
 class Cancellation(_message.Message):
     __slots__ = ("delivery", "reason")
