@@ -15,7 +15,7 @@ export function unconfiguredNode(health: Health): NodeService {
       describe: (own) => Promise.resolve(own),
       add: refuseLater,
       item: refuseLater,
-      hasItem: () => false,
+      watch: () => false,
       clocks: () => ({ nowMs: 0, nowEpochMs: 0 }),
       addsMayWait: () => false,
       items: refuseLater,

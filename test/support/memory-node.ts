@@ -183,7 +183,7 @@ export class MemoryNode implements NodeService, WorkService {
       : { ok: true, value: this.#view(item) };
   }
 
-  hasItem(ticket: string): boolean {
+  watch(ticket: string): boolean {
     return this.#items.has(ticket);
   }
 

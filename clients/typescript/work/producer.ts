@@ -44,7 +44,8 @@ import type { WarningListener } from "../warning.ts";
 import { contractMessage, type DemandSpec, validatePayloadSize } from "./work-backend.ts";
 
 /** Options of an item. All durations are in ms from now. */
-export interface WorkItemOptions extends Omit<AddOptions, "submitter" | "origin" | "runAtEpochMs"> {
+export interface WorkItemOptions
+  extends Omit<AddOptions, "submitter" | "origin" | "runAtEpochMs" | "withoutOutcome"> {
   /** Instead of `delayMs`: when the item starts, within 366 days. A past time means at once. */
   readonly runAt?: Date;
 }

@@ -202,6 +202,7 @@ export function readForward(from: WireReader, end: number): pb.Forward {
 
 export function writeForwardedAdd(to: WireWriter, it: Init<pb.ForwardedAdd>): number {
   const end = to.size;
+  if (it.withoutOutcome !== undefined && it.withoutOutcome !== false) to.bool(160, it.withoutOutcome);
   if (it.runAtEpochMs !== undefined) to.double(153, it.runAtEpochMs);
   if (it.uniqueKey !== undefined) to.string(146, it.uniqueKey);
   if (it.fairnessKey !== undefined) to.string(138, it.fairnessKey);
@@ -225,8 +226,8 @@ export function writeForwardedAdd(to: WireWriter, it: Init<pb.ForwardedAdd>): nu
 }
 
 export function readForwardedAdd(from: WireReader, end: number): pb.ForwardedAdd {
-  from.count(19);
-  const it: pb.ForwardedAdd = { $typeName: "spillway.queues.v1.ForwardedAdd", number: 0, ticket: "", request: noBytes, contractTag: 0, producerId: "", addNumber: 0, confirmedThrough: 0, isRepeat: false, isLookup: false, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, submitter: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined };
+  from.count(20);
+  const it: pb.ForwardedAdd = { $typeName: "spillway.queues.v1.ForwardedAdd", number: 0, ticket: "", request: noBytes, contractTag: 0, producerId: "", addNumber: 0, confirmedThrough: 0, isRepeat: false, isLookup: false, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, submitter: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined, withoutOutcome: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.number = from.double(); break;
     case 18: it.ticket = from.string(); break;
@@ -247,6 +248,7 @@ export function readForwardedAdd(from: WireReader, end: number): pb.ForwardedAdd
     case 138: it.fairnessKey = from.string(); break;
     case 146: it.uniqueKey = from.string(); break;
     case 153: it.runAtEpochMs = from.double(); break;
+    case 160: it.withoutOutcome = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

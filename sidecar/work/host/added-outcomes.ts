@@ -15,7 +15,7 @@ interface Entry {
 }
 
 /**
- * The outcomes of the items that this pod has added to a replicated queue, in the order in which
+ * The outcomes of the items of a replicated queue that this pod has awaited, in the order in which
  * they arrived. An outcome stream resumes from here, so a failover does not disturb it.
  *
  * Readers get other objects than the stored ones, because the JSON of an item is cached for as long

@@ -82,11 +82,12 @@ export class Capabilities implements ProviderService {
   openPresence(
     capability: string,
     onEnd?: () => void,
+    onConfigured?: () => void,
   ): Result<{ readonly id: string; readonly close: () => void }> {
     const host = this.#hosts.get(capability);
     return host === undefined
       ? this.#unknown(capability)
-      : { ok: true, value: host.openPresence(onEnd) };
+      : { ok: true, value: host.openPresence({ onEnd, onConfigured }) };
   }
 
   reportNotReady(capability: string, reason: NotReadyReason | undefined): void {

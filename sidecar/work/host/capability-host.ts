@@ -51,6 +51,12 @@ export type PoolInput = Extract<
  */
 const maxEndedLeases = 1_000;
 
+/** See ProviderService.openPresence. */
+interface PresenceListeners {
+  readonly onEnd: (() => void) | undefined;
+  readonly onConfigured: (() => void) | undefined;
+}
+
 /** The pool and the node each have their own id for a channel. */
 interface ChannelIds {
   readonly poolId: number;
@@ -66,7 +72,7 @@ export class CapabilityHost implements ChannelHandler {
   readonly #components: HostComponents;
   readonly #events: CapabilityHostEvents;
   readonly #pool: CapabilityPool;
-  readonly #presences = new Map<string, (() => void) | undefined>();
+  readonly #presences = new Map<string, PresenceListeners>();
   readonly #pump: BatchPump<CapabilityInput, CapabilityEffect>;
   readonly #slabs = new SlabAllocator();
   readonly #calls = new PendingCalls<CapabilityReply>();
@@ -145,10 +151,10 @@ export class CapabilityHost implements ChannelHandler {
   }
 
   /** See ProviderService.openPresence. */
-  openPresence(onEnd?: () => void): { readonly id: string; readonly close: () => void } {
+  openPresence(listeners: PresenceListeners): { readonly id: string; readonly close: () => void } {
     const id = randomUUID();
     this.#pump.handle({ type: "presenceOpened", presence: id });
-    this.#presences.set(id, onEnd);
+    this.#presences.set(id, listeners);
     const close = (): void => {
       if (this.#presences.delete(id)) this.#pump.handle({ type: "presenceClosed", presence: id });
     };
@@ -209,6 +215,7 @@ export class CapabilityHost implements ChannelHandler {
     this.#prepared = prepared;
     const { contract, options } = prepared;
     this.#pump.handle({ type: "configure", contract: contract.work, options });
+    for (const { onConfigured } of this.#presences.values()) onConfigured?.();
   }
 
   /** Stops taking items. Resolves when no leases are held. */
@@ -222,7 +229,7 @@ export class CapabilityHost implements ChannelHandler {
     this.#pump.handle({ type: "close", reason });
     this.#pump.close();
     this.#calls.closeAll();
-    for (const onEnd of this.#presences.values()) onEnd?.();
+    for (const { onEnd } of this.#presences.values()) onEnd?.();
     this.#drained.resolve();
   }
 

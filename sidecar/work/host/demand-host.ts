@@ -109,6 +109,8 @@ export class DemandHost implements ChannelHandler {
   #removedUntilMs = Infinity;
   #isShortOfMemory = false;
   #hasMissingItems = false;
+  /** It stays set between two subscriptions, so that a reader that reconnects misses nothing. */
+  #watchesAll = false;
   #runs = 0;
 
   /** @param replaced the host of an earlier Demand, whose disk may not be cleared yet. */
@@ -216,9 +218,11 @@ export class DemandHost implements ChannelHandler {
   /** Adds an item. With overflow `wait`, it waits until there is capacity or `signal` aborts. */
   add(
     request: Uint8Array,
-    options: AddOptions,
+    given: AddOptions,
     signal?: AbortSignal,
   ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
+    const hasReader = this.#watchesAll || given.submitter !== undefined;
+    const options = hasReader ? { ...given, withoutOutcome: false } : given;
     const contractTag = contractTagOf(this.contract.work);
     const mayExist = options.origin !== undefined || this.options.queue.durability !== "memory";
     return new Promise((resolve) => {
@@ -288,6 +292,7 @@ export class DemandHost implements ChannelHandler {
 
   /** Subscribes to outcomes. Earlier acknowledgements count, even those of the same tick. */
   subscribe(...args: Parameters<OutcomeStreams["subscribe"]>): Unsubscribe {
+    this.#watchesAll ||= args[0].watchesAll === true;
     if (args[0].submitter !== undefined) this.#pump.later({ type: "watchUnacknowledged" });
     this.#pump.flush();
     return this.outcomes.subscribe(...args);
@@ -297,6 +302,12 @@ export class DemandHost implements ChannelHandler {
   awaits(ticket: string): boolean {
     if (this.isReplicated) return this.#pod.awaits(ticket);
     return this.queue.sequenceOf(ticket) !== undefined;
+  }
+
+  /** See `ProducerService.watch`. */
+  watch(ticket: string): boolean {
+    if (this.isReplicated) this.#pump.later({ type: "watchTicket", ticket });
+    return this.isReplicated || this.awaits(ticket);
   }
 
   /** Whether this pod is a group of one, and the ticket is of its queue. */

@@ -176,13 +176,13 @@ export class Demands {
   /** Waits if the outcome of an item at the primary will arrive at this pod. */
   async waitForAdded(ticket: string, waitMs: number, signal?: AbortSignal) {
     const { waiters } = this.#components;
-    const isAwaited = this.awaits(ticket) && !waiters.isFull;
+    const isAwaited = this.#hostOf(ticket)?.awaits(ticket) === true && !waiters.isFull;
     return isAwaited ? waiters.wait(ticket, waitMs, signal) : undefined;
   }
 
-  /** See `ProducerService.hasItem`. */
-  awaits(ticket: string): boolean {
-    return this.#hosts.get(parseUntrustedTicket(ticket)?.demand ?? "")?.awaits(ticket) ?? false;
+  /** See `ProducerService.watch`. */
+  watch(ticket: string): boolean {
+    return this.#hostOf(ticket)?.watch(ticket) ?? false;
   }
 
   /** Whether this class has the last word on a ticket. Otherwise a primary or the issuer has. */
@@ -355,6 +355,10 @@ export class Demands {
     const item = host.item(sequence);
     if (item === undefined) return { ok: false, refusal: host.whyMissing(ticket, parts) };
     return { ok: true, value: { host, sequence, item } };
+  }
+
+  #hostOf(ticket: string): DemandHost | undefined {
+    return this.#hosts.get(parseUntrustedTicket(ticket)?.demand ?? "");
   }
 
   #coverageOf({ isReplicated }: DemandHost): Pick<ItemsPage, "pod"> {

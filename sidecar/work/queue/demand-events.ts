@@ -57,6 +57,8 @@ export interface AddOptions {
   readonly submitter?: string;
   /** Makes the add safe to repeat. If absent, each call creates an item. */
   readonly origin?: AddOrigin;
+  /** Nobody at the adding pod awaits the outcome, so no pod remembers the ticket for it. */
+  readonly withoutOutcome?: boolean;
 }
 
 /** Selects the dead items of a queue that match all given conditions. */

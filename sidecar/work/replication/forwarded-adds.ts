@@ -37,13 +37,20 @@ interface Sender {
   unacknowledged?: string[] | undefined;
 }
 
+/** An add that has no reply yet. */
+interface Call {
+  readonly sender: Sender;
+  readonly number: number;
+  readonly withoutOutcome: boolean;
+}
+
 /** Nothing here is replicated. A pod repeats its open adds and tickets to each new primary. */
 export class ForwardedAdds {
   readonly #queue: DemandQueue;
   readonly #log: ReplicaLog | undefined;
   readonly #senders = new Map<NodeId, Sender>();
   /** Calls are negative, so that they differ from those of the host. */
-  readonly #calls = new ChurnMap<number, { readonly sender: Sender; readonly number: number }>();
+  readonly #calls = new ChurnMap<number, Call>();
   /** The pods that await the outcome of an open item, by its sequence. */
   readonly #watchers = new ChurnMap<number, NodeId[]>();
   readonly #diskRefusals: Sender[] = [];
@@ -68,7 +75,8 @@ export class ForwardedAdds {
       if (sender.calls.get(add.number) !== undefined) continue;
       this.#lastCall -= 1;
       sender.calls.set(add.number, this.#lastCall);
-      this.#calls.set(this.#lastCall, { sender, number: add.number });
+      const { number, withoutOutcome } = add;
+      this.#calls.set(this.#lastCall, { sender, number, withoutOutcome });
       const refusal = add.isLookup ? noReceipt : this.#log?.admit(add.request.length, nowMs);
       this.#queue.take(addInput(add, this.#lastCall, refusal), nowMs);
     }
@@ -147,6 +155,7 @@ export class ForwardedAdds {
         });
     } else if (reply.kind === "added") {
       sender.adds.push(resultOf(number, reply.ticket, reply.state));
+      if (open.withoutOutcome) return;
       if (reply.created) this.#watchers.set(reply.sequence, [sender.nodeId]);
       else this.#watch(sender, reply.ticket, reply.sequence);
     }

@@ -121,6 +121,7 @@ export class Forwarder {
       deadlineMs: sent.deadlineMs,
       traceparent: sent.traceparent,
       submitter: sent.submitter,
+      withoutOutcome: options.withoutOutcome ?? false,
     };
     const pending = { call, message, refusal, timeoutAtMs: nowMs + responseTimeoutMs };
     this.#pending.set(message.number, pending);
@@ -142,6 +143,13 @@ export class Forwarder {
   /** Whether `addedItemEnded` will follow for this ticket. */
   awaits(ticket: string): boolean {
     return this.#watched.get(ticket) !== undefined;
+  }
+
+  /** Awaits the outcome of an item, whichever pod has added it. */
+  watch(ticket: string): void {
+    if (this.awaits(ticket)) return;
+    this.#watched.set(ticket, ticket);
+    this.#unsent.watched.push(ticket);
   }
 
   acknowledge(ticket: string): void {
@@ -208,7 +216,8 @@ export class Forwarder {
         continue;
       }
       this.#remove(pending);
-      if (result.refusal === undefined) this.#watched.set(result.ticket, result.ticket);
+      const isWatched = result.refusal === undefined && !pending.message.withoutOutcome;
+      if (isWatched) this.#watched.set(result.ticket, result.ticket);
       this.#emit({ type: "reply", call: pending.call, reply: replyOf(result, pending) });
     }
     for (const ended of results.ended) {
@@ -218,10 +227,7 @@ export class Forwarder {
       const item = itemOfMessage(ended, this.#components.tickets.demand, nowMs);
       this.#emit({ type: "addedItemEnded", ticket, item: item?.outcome && item });
     }
-    for (const ticket of results.unacknowledged) {
-      this.#watched.set(ticket, ticket);
-      this.#unsent.watched.push(ticket);
-    }
+    for (const ticket of results.unacknowledged) this.watch(ticket);
     if (results.endsUnacknowledged) this.#unacknowledged = "received";
   }
 

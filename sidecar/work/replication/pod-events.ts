@@ -27,6 +27,8 @@ export type QueuePodInput =
   | Extract<DemandInput, { readonly type: "add" | "addCancelled" }>
   /** The named producer has handled this outcome. It may be lost in a failover. */
   | { readonly type: "acknowledgeTicket"; readonly ticket: string }
+  /** Awaits the outcome of an item of a replicated queue, so that `addedItemEnded` follows. */
+  | { readonly type: "watchTicket"; readonly ticket: string }
   /** Also awaits the unacknowledged outcomes that earlier incarnations of this pod awaited. */
   | { readonly type: "watchUnacknowledged" }
   /** At any other pod than the primary, a channel is closed and a call is refused. */

@@ -332,6 +332,9 @@ export class QueuePod {
       case "acknowledgeTicket":
         this.#forwarder.acknowledge(input.ticket);
         return;
+      case "watchTicket":
+        this.#forwarder.watch(input.ticket);
+        return;
       case "watchUnacknowledged":
         this.#forwarder.watchUnacknowledged();
         return;

@@ -164,8 +164,11 @@ export interface ProducerService {
    * UNKNOWN_TICKET, OUTCOME_DROPPED, QUEUE_LOST, QUEUE_AWAY.
    */
   item(ticket: string): Promise<Result<ItemInfo>>;
-  /** Whether `subscribeOutcomes` at this pod will report the outcome of this unfinished item. */
-  hasItem(ticket: string): boolean;
+  /**
+   * Makes `subscribeOutcomes` at this pod report the outcome of this unfinished item.
+   * @returns false if it cannot, because the item is in the own queue of another pod.
+   */
+  watch(ticket: string): boolean;
   /** Whether the Demand has `overflow: Wait`. */
   addsMayWait(demand: string): boolean;
   /**
@@ -207,6 +210,8 @@ export interface ProducerService {
    * Subscribes to the outcomes of a Demand. With `afterId`, the retained outcomes after that event
    * are replayed first.
    * @param options.submitter selects the items that were added with this submitter.
+   * @param options.watchesAll makes this pod await the outcomes of all its later adds, also of
+   *   those that are `withoutOutcome`.
    * @param options.onEnd called when the Demand is dropped. No events follow, even if it is
    *   configured again.
    * @param options.onMissing called when the queue lacks items that this pod added. Look them up.
@@ -217,6 +222,7 @@ export interface ProducerService {
     options: {
       readonly submitter?: string;
       readonly afterId?: string;
+      readonly watchesAll?: boolean;
       readonly onEnd?: () => void;
       readonly onMissing?: () => void;
     },
@@ -262,10 +268,12 @@ export interface ProviderService {
    * presence. `close` ends these leases: started items count a failed attempt, and the others are
    * released.
    * @param onEnd called when the Capability is removed. If it is added again, open a new presence.
+   * @param onConfigured called when the Capability's settings have changed.
    */
   openPresence(
     capability: string,
     onEnd?: () => void,
+    onConfigured?: () => void,
   ): Result<{ readonly id: string; readonly close: () => void }>;
   /**
    * Sets why the application cannot accept items, or clears the reason. It is sent to the Demands,

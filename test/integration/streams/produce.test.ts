@@ -20,6 +20,18 @@ test("a half-closed stream closes with OK after the last outcome", async () => {
   expect(producer.all("outcome")).toMatchObject([{ number: 1n, ticket, kind: { case: "result" } }]);
 });
 
+test("an add without an outcome is forgotten at once, and a later watch still gets it", async () => {
+  const rig = await streamRig();
+  const first = rig.producer().read();
+  await first.send(add(1, { withoutOutcome: true })).halfClose();
+  const { ticket } = await first.nth("added");
+  expect(first.all("outcome")).toEqual([]);
+  rig.completeAll();
+  const second = rig.producer().read();
+  second.send({ case: "watch", value: { number: 1n, ticket } });
+  expect(await second.nth("outcome")).toMatchObject({ ticket, kind: { case: "result" } });
+});
+
 test("a new stream gets the original ticket and one outcome for each watch or repeated add", async () => {
   const rig = await streamRig();
   const first = rig.producer({ producerId: "p" }).read();

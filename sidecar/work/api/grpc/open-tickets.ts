@@ -2,8 +2,9 @@
  * Finds the outcomes of the tickets that one producer waits for.
  *
  * Nearly all come from a subscription to this pod's queue. The others are looked up by ticket:
- * those that ended before the producer asked, those that ended while its stream was full, and those
- * that another pod has added. The last kind is looked up again until it has an outcome.
+ * those of a `watch`, which may have ended before, and those that ended while the stream was full.
+ * An item that is still open then joins the subscription. Only one in the own queue of another pod
+ * is looked up again until it has an outcome.
  */
 import type { Timers } from "../../../../runtime/index.ts";
 import type { ServerStream } from "../../../http/grpc/stream.ts";
@@ -42,7 +43,6 @@ export class OpenTickets {
   readonly #toPoll = new Set<string>();
   /** Tickets whose `cancel` has not reached their queue yet. */
   readonly #toCancel = new Set<string>();
-  #demand = "";
   #name: string | undefined;
   #lookups = 0;
   #cancelPoll: (() => void) | undefined;
@@ -69,7 +69,6 @@ export class OpenTickets {
     const subscribed = work.subscribeOutcomes(demand, options, (event) => this.#onEvent(event));
     if (!subscribed.ok) return subscribed.refusal;
     this.#unsubscribe = subscribed.value;
-    this.#demand = demand;
     this.#name = name;
     if (name === undefined) return undefined;
     const earlier = work.subscribeOutcomes(demand, { submitter: name, afterId: "0" }, (event) =>
@@ -149,15 +148,10 @@ export class OpenTickets {
     this.#lookups -= 1;
     if (found.ok ? found.value.outcome !== undefined : isFinal(found.refusal)) {
       this.#report(ticket, found);
-    } else if (this.#numbers.has(ticket) && !this.#isSubscribedTo(found)) {
+    } else if (this.#numbers.has(ticket) && !(found.ok && work.watch(ticket))) {
       this.#pollLater(ticket);
     }
     this.resume();
-  }
-
-  #isSubscribedTo(found: Result<ItemInfo>): boolean {
-    if (!found.ok || found.value.demand !== this.#demand) return false;
-    return this.#components.work.hasItem(found.value.ticket);
   }
 
   #pollLater(ticket: string): void {

@@ -3,16 +3,17 @@
  * outcomes. work.proto describes the protocol as a client sees it.
  *
  * **States.** An add is *pending* from its arrival until its `added` or `refused` has been sent.
- * After `added` its ticket is *open*, until the outcome is queued (open-tickets.ts). After a
- * half-close, the stream ends when no add or lookup is pending and no ticket is open.
+ * After `added` its ticket is *open*, until the outcome is queued (open-tickets.ts). The ticket of
+ * an add `without_outcome` is forgotten at once. After a half-close, the stream ends when no add or
+ * lookup is pending and no ticket is open.
  *
  * **Flow control.** A window limits the pending adds, so the sidecar can always read: a full queue
  * holds up adds, but never a `cancel` behind them. The window also limits how much the sidecar
  * buffers for a program that does not read. Lookups have a limit of their own, so that a full queue
  * does not hold them up.
  *
- * **Invariants.** Each add or watch gets one response. Each `added` is followed by one outcome, on
- * this stream or, after a `watch`, on a later one. No outcome precedes its `added`.
+ * **Invariants.** Each add or watch gets one response. Each open ticket gets one outcome, on this
+ * stream or, after a `watch`, on a later one. No outcome precedes its `added`.
  *
  * **Reconnects.** The stream has no state that a reconnect needs. The program knows which tickets
  * it waits for. The queue knows which (producer id, number) it has accepted, because that is part
@@ -138,7 +139,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
       case "watch": {
         const { number, ticket } = kind.value;
         const tooLong = ticket.length > apiLimits.tokenLength ? invalidTicket : undefined;
-        return tooLong ?? this.#takeCredit(number, 0) ?? this.#accept(number, ticket, true);
+        return tooLong ?? this.#takeCredit(number, 0) ?? this.#watch(number, ticket);
       }
       case "cancel":
         // The item's outcome shows whether the cancel came in time.
@@ -212,7 +213,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
 
   #add(add: Add): undefined {
     const { work } = this.#context;
-    const { number, repeat } = add;
+    const { number, repeat, withoutOutcome } = add;
     const sizeBytes = add.request.length;
     const contract = this.#contract.current();
     const request = contract.ok ? this.#contract.accept(contract.value, add.request) : contract;
@@ -229,7 +230,8 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
       if (this.#isClosed) return;
       if (result.ok) {
         const { ticket, state } = result.value;
-        this.#accept(number, ticket, repeat || !openStates.has(state));
+        this.#sendAdded(number, ticket);
+        if (!withoutOutcome) this.#tickets.add(number, ticket, repeat || !openStates.has(state));
       } else {
         this.#send({
           case: "refused",
@@ -257,6 +259,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
       deadlineMs: numberOf(add.deadlineMs),
       traceparent: add.traceparent === undefined ? undefined : validTraceparent(add.traceparent),
       submitter: name || undefined,
+      withoutOutcome: add.withoutOutcome,
       origin:
         producerId === ""
           ? undefined
@@ -269,20 +272,32 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     };
   }
 
-  #accept(number: bigint, ticket: string, mayHaveEnded: boolean): undefined {
+  #sendAdded(number: bigint, ticket: string): void {
     this.#send({ case: "added", value: { $typeName: "spillway.app.v1.Added", number, ticket } });
-    this.#tickets.add(number, ticket, mayHaveEnded);
+  }
+
+  #watch(number: bigint, ticket: string): undefined {
+    this.#sendAdded(number, ticket);
+    const foreign = this.#refuseForeign(ticket);
+    if (foreign === undefined) this.#tickets.add(number, ticket, true);
+    else this.#sendOutcome(number, ticket, foreign);
     return undefined;
   }
 
-  #lookUp({ number, ticket }: Lookup): Refusal | undefined {
+  /** The program would decode the result of another Demand with the wrong contract. */
+  #refuseForeign(ticket: string): Result<never> | undefined {
+    const { demand } = this.#open;
+    if ((parseTicket(ticket)?.demand ?? demand) === demand) return undefined;
+    return refusal("UNKNOWN_TICKET", `The Demand ${demand} has no item with this ticket.`);
+  }
+
+  #lookUp({ number, ticket, cancel }: Lookup): Refusal | undefined {
     this.#pendingLookups += 1;
     if (this.#pendingLookups > apiLimits.pendingLookups) return tooManyLookups;
-    const { demand } = this.#open;
-    const unknown = refusal("UNKNOWN_TICKET", `The Demand ${demand} has no item with this ticket.`);
-    // The program would decode the result of another Demand with the wrong contract.
-    const isForeign = (parseTicket(ticket)?.demand ?? demand) !== demand;
-    void (isForeign ? Promise.resolve(unknown) : this.#context.work.item(ticket)).then((found) => {
+    const { work } = this.#context;
+    const response =
+      this.#refuseForeign(ticket) ?? (cancel ? work.cancel(ticket) : work.item(ticket));
+    void Promise.resolve(response).then((found) => {
       if (this.#isClosed) return;
       const value = {
         $typeName: "spillway.app.v1.LookedUp",

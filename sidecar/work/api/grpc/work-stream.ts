@@ -121,13 +121,21 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     if (!view.ok) return view;
     const contract = this.#contract.current();
     if (!contract.ok) return contract;
-    const presence = this.#work.openPresence(this.#capability, () => {
+    const onRemoved = (): void => {
       const detail = `The Capability ${this.#capability} was removed.`;
       this.#stream.end({ code: "UNKNOWN_CAPABILITY", detail });
-    });
+    };
+    let concurrency = view.value.slots;
+    const onConfigured = (): void => {
+      const now = this.#work.capability(this.#capability);
+      if (!now.ok || now.value.slots === concurrency) return;
+      concurrency = now.value.slots;
+      this.#send({ case: "concurrency", value: concurrency });
+    };
+    const presence = this.#work.openPresence(this.#capability, onRemoved, onConfigured);
     if (!presence.ok) return presence;
     this.#presence = presence.value;
-    this.#send({ case: "opened", value: { concurrency: view.value.slots } });
+    this.#send({ case: "opened", value: { concurrency } });
     return { ok: true, value: this };
   }
 

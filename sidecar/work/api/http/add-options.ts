@@ -225,6 +225,7 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
     fairnessKey: input.fairnessKey,
     uniqueKey: input.uniqueKey,
     submitter: input.submitter,
+    withoutOutcome: true,
     traceparent: validTraceparent(input.traceparent),
   };
   return { ok: true, value: options };

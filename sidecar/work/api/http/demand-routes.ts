@@ -328,6 +328,9 @@ function outcomesRoute(app: FastifyInstance, context: StreamingContext): void {
       operationId: "streamOutcomes",
       summary:
         "Streams the outcomes. There is one event `outcome` for each. Its data is the item. To continue after an event, send its id as `Last-Event-ID`.",
+      description:
+        "Open the stream before you add, or add with a `submitter`. Until a stream has been " +
+        "opened, a pod of a replicated queue awaits only the outcomes that somebody has asked for.",
       params: demandParams,
       querystring: closedObject({
         submitter: {

@@ -132,9 +132,10 @@ export function addRoute(
       // The wait may last minutes, and the body need not stay in memory for it.
       request.body = undefined;
       const waits = untilClientGone(reply);
+      const withoutOutcome = wait.value === undefined;
       await afterOtherRequests();
       const added = await addWithTimeout(context, request.socket, waits, (signal) =>
-        context.node.work.add(demand, payload.value, options.value, signal),
+        context.node.work.add(demand, payload.value, { ...options.value, withoutOutcome }, signal),
       );
       if (!added.ok) return sendProblem(reply, added.refusal);
       const { ticket, state } = added.value;

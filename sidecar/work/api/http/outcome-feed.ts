@@ -60,7 +60,13 @@ export class OutcomeFeed {
 
   /** @returns how many outcomes were replayed. */
   #subscribe(stream: EventStream, afterId: string | undefined): number {
-    const options = { onEnd: () => stream.end(), submitter: this.#submitter, afterId };
+    const submitter = this.#submitter;
+    const options = {
+      onEnd: () => stream.end(),
+      submitter,
+      afterId,
+      watchesAll: submitter === undefined,
+    };
     let count = 0;
     const subscribed = this.#context.node.work.subscribeOutcomes(this.#demand, options, (event) => {
       count += 1;

@@ -264,6 +264,19 @@ describe("an add", () => {
     expect(rig.all("addedItemEnded")).toMatchObject(["b", "c"].map((at) => ({ at, ...ended })));
   });
 
+  test("without an outcome is remembered by no pod, until one watches it, also across a failover", () => {
+    const rig = new PodsRig();
+    const [unwatched = "", ticket = ""] = [1, 2].map(() =>
+      ticketOf(rig.add("b", { withoutOutcome: true })()),
+    );
+    expect(rig.pod("b").awaits(unwatched)).toBe(false);
+    rig.give("c", { type: "watchTicket", ticket });
+    rig.set("ended", "a");
+    const { say, leases } = work(rig, 2);
+    for (const lease of leases) say({ case: "complete", value: { lease } });
+    expect(rig.all("addedItemEnded")).toMatchObject([{ at: "c", ticket, item: { state: "done" } }]);
+  });
+
   test("gets QUEUE_AWAY with its ticket after 20 s", () => {
     const rig = new PodsRig();
     rig.isHeld = (_, to) => to === "b";
