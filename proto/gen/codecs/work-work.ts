@@ -432,6 +432,7 @@ export function readDeliver(from: WireReader, end: number): pb.Deliver {
 
 export function writeDelivery(to: WireWriter, it: Init<pb.Delivery>): number {
   const end = to.size;
+  if (it.isLastAttempt !== undefined) to.bool(80, it.isLastAttempt);
   if (it.scheduledEpochMs !== undefined) to.double(73, it.scheduledEpochMs);
   if (it.holds !== undefined) to.uint32(64, it.holds);
   if (it.contractTag !== undefined && it.contractTag !== 0) to.uint32(56, it.contractTag);
@@ -445,8 +446,8 @@ export function writeDelivery(to: WireWriter, it: Init<pb.Delivery>): number {
 }
 
 export function readDelivery(from: WireReader, end: number): pb.Delivery {
-  from.count(9);
-  const it: pb.Delivery = { $typeName: "spillway.work.v1.Delivery", lease: undefined, ticket: "", request: noBytes, attempt: 0, deadlineMs: undefined, traceparent: "", contractTag: 0, holds: undefined, scheduledEpochMs: undefined };
+  from.count(10);
+  const it: pb.Delivery = { $typeName: "spillway.work.v1.Delivery", lease: undefined, ticket: "", request: noBytes, attempt: 0, deadlineMs: undefined, traceparent: "", contractTag: 0, holds: undefined, scheduledEpochMs: undefined, isLastAttempt: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.lease = readLease(from, from.end()); break;
     case 18: it.ticket = from.string(); break;
@@ -457,6 +458,7 @@ export function readDelivery(from: WireReader, end: number): pb.Delivery {
     case 56: it.contractTag = from.uint32(); break;
     case 64: it.holds = from.uint32(); break;
     case 73: it.scheduledEpochMs = from.double(); break;
+    case 80: it.isLastAttempt = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

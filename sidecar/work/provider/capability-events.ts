@@ -37,6 +37,8 @@ export interface PulledItem {
   readonly lease: string;
   /** The number of this attempt, starting at 1. */
   readonly attempt: number;
+  /** If this attempt fails, the item is dead. Absent if it would be retried. */
+  readonly isLastAttempt?: true;
   readonly request: Uint8Array;
   /** The time that remained until the item's deadline when it arrived. */
   readonly deadlineMs?: number;

@@ -119,6 +119,7 @@ function park(
     lease: token,
     attempt: delivery.attempt,
     request: delivery.request,
+    ...(delivery.isLastAttempt === true && { isLastAttempt: true }),
     ...(delivery.deadlineMs !== undefined && { deadlineMs: delivery.deadlineMs }),
     ...(traceparent !== undefined && { traceparent }),
     ...(holds !== undefined && { holds }),

@@ -79,6 +79,7 @@ function grant(
     const remainingMs = Math.max(1, Math.ceil(item.deadlineAtMs - nowMs));
     delivery.deadlineMs = Math.min(remainingMs, maxDeliveredDeadlineMs);
   }
+  if (item.failed + 1 >= state.options.retry.maxAttempts) delivery.isLastAttempt = true;
   if (item.holds > 0) delivery.holds = item.holds;
   if (item.scheduledEpochMs !== undefined) delivery.scheduledEpochMs = item.scheduledEpochMs;
   return delivery;

@@ -1,6 +1,7 @@
 /** The promises of `Work` in work.proto, with an outside client and real nodes. */
 import { expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
+import { socketCall } from "../../support/socket-client.ts";
 import { add, adds, complete, jsonOf, streamRig } from "../../support/stream-rig.ts";
 
 const mib = 1_048_576;
@@ -13,6 +14,21 @@ test("a worker gets one item for each unit of credit", async () => {
   await worker.send({ case: "credit", value: 1 }).take("item", 3);
   await worker.send({ case: "drain", value: {} }).nth("drained");
   expect(worker.all("item")).toHaveLength(3);
+});
+
+test("a worker can tell its last attempt, on a stream and in an HTTP pull", async () => {
+  const rig = await streamRig({ demand: { retry: { maxAttempts: 2 } } });
+  rig.producer().send(add(1));
+  const first = rig.worker(1).read();
+  expect(await first.nth("item")).toMatchObject({ isLastAttempt: false });
+  first.cancel();
+  const second = rig.worker(1).read();
+  const { delivery, isLastAttempt } = await second.nth("item");
+  expect(isLastAttempt).toBe(true);
+  second.send({ case: "settle", value: { delivery, kind: { case: "release", value: "" } } });
+  const pull = { method: "POST", path: "/v1/capabilities/jobs/pull" };
+  const { text } = await socketCall(rig.pod.socketPath, pull);
+  expect(JSON.parse(text)).toMatchObject({ items: [{ isLastAttempt: true }] });
 });
 
 test("a worker that reads and sends nothing keeps its leases", async () => {

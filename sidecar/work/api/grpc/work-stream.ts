@@ -244,7 +244,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
         deadlineMs,
         traceparent,
         holds: item.holds ?? 0,
-        isLastAttempt: false,
+        isLastAttempt: item.isLastAttempt ?? false,
         scheduledEpochMs: scheduledEpochMs === undefined ? undefined : BigInt(scheduledEpochMs),
       } as const;
       const kind = { case: "item", value } as const;

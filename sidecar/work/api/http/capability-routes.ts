@@ -154,8 +154,8 @@ const pullSchema = {
     "With `Accept: application/x-protobuf` you get one item at most, and cannot use `settle`. " +
     "The body is the request " +
     "message. The headers are `Spillway-Ticket`, `Spillway-Lease`, `Spillway-Attempt`, " +
-    "`Spillway-Holds`, `Spillway-Deadline`, `Spillway-Scheduled-At`, `Spillway-Contract` and " +
-    "`traceparent`. Status 204 means that there was no item.",
+    "`Spillway-Is-Last-Attempt`, `Spillway-Holds`, `Spillway-Deadline`, `Spillway-Scheduled-At`, " +
+    "`Spillway-Contract` and `traceparent`. Status 204 means that there was no item.",
   params: capabilityParams,
   headers: {
     type: "object",
@@ -184,6 +184,10 @@ const pullSchema = {
               ticket: text,
               lease: text,
               attempt: number,
+              isLastAttempt: {
+                type: "boolean",
+                description: "True if the item is dead when this attempt fails. Otherwise absent.",
+              },
               request: { description: "The request message." },
               deadline: { ...text, description: "Time until the deadline." },
               holds: { ...number, description: "How often it was failed with `holdKey`, if ever." },

@@ -184,3 +184,21 @@ test("a delivery carries ticket, attempt, request and trace context", () => {
   worker.fail(undefined, { delayMs: 0 });
   expect(worker.deliveries()[1]).toMatchObject({ attempt: 2, lease: { delivery: 2 } });
 });
+
+test("only the attempt whose failure makes the item dead is marked as the last", () => {
+  const rig = new DemandRig({ retry: { maxAttempts: 2 } });
+  const worker = rig.provider("worker-0", 10);
+  const sequence = rig.add();
+  const isLast = () => worker.deliveries().at(-1)?.isLastAttempt === true;
+  for (const isExpected of [false, true]) {
+    expect(isLast()).toBe(isExpected);
+    worker.release();
+    expect(isLast()).toBe(isExpected);
+    worker.fail(undefined, { holdKeyMs: 1 });
+    rig.elapse(1);
+    expect(isLast()).toBe(isExpected);
+    expect(worker.fail(undefined, { delayMs: 0 }).state === "dead").toBe(isExpected);
+  }
+  rig.redrive(sequence);
+  expect(isLast()).toBe(false);
+});

@@ -6,8 +6,7 @@ import { recordsOf, restoreQueue } from "../../../../support/queue-steps.ts";
 const failOver = (from: DemandRig): DemandRig => restoreQueue(from, new DemandRig());
 
 /** The leases end with the process. */
-function restart({ queue, nowMs }: DemandRig): DemandRig {
-  const to = new DemandRig();
+function restart({ queue, nowMs }: DemandRig, to = new DemandRig()): DemandRig {
   const records = recordsOf(queue, nowMs);
   for (const { record } of records) record.lease = undefined;
   to.queue.restore(records, queue.numbers, to.nowMs);
@@ -112,6 +111,15 @@ describe("the attempt number", () => {
     worker.reject();
     after.redrive(sequence);
     expect(worker.deliveries().map(({ attempt }) => attempt)).toEqual([2, 1]);
+  });
+
+  test("does not make an attempt the last by rising", () => {
+    const before = new DemandRig();
+    before.add();
+    before.provider("worker", 1);
+    const after = restart(before, new DemandRig({ retry: { maxAttempts: 2 } }));
+    const [delivery] = after.provider("worker", 1).deliveries();
+    expect([delivery?.attempt, delivery?.isLastAttempt]).toEqual([2, undefined]);
   });
 
   test("stays the same for work that continues through a failover", () => {
