@@ -28,6 +28,11 @@ export class IndexedHeap<T> {
     return this.#members[0];
   }
 
+  /** Whether the member is in this heap, and not in another one that stores its index alike. */
+  has(member: T): boolean {
+    return this.#members[this.#access.indexOf(member)] === member;
+  }
+
   /** Adds a member, or moves one whose priority has changed. */
   put(member: T): void {
     const index = this.#access.indexOf(member);

@@ -11,8 +11,12 @@ import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/
 /** The fields of an item that a lane needs. */
 interface Queued {
   readonly order: number;
+  readonly failed: number;
   readyIndex: number;
 }
+
+/** The search for a first attempt gives up after this many lanes, because each tick repeats it. */
+const maxSearchedLanes = 1_000;
 
 const byOrder: HeapAccess<Queued> = {
   before: (left, right) => left.order < right.order,
@@ -75,7 +79,9 @@ export class FairnessKey<T extends Queued> implements Usage {
 export class Lane<T extends Queued> {
   readonly key: FairnessKey<T>;
   readonly level: Level<T>;
-  readonly items = new IndexedHeap<T>(byOrder);
+  readonly firstAttempts = new IndexedHeap<T>(byOrder);
+  /** The items that have failed before. Most lanes never have one. */
+  retries: IndexedHeap<T> | undefined;
   /** Its neighbours in the round, while it takes part. */
   next: Lane<T> = this;
   previous: Lane<T> = this;
@@ -86,6 +92,21 @@ export class Lane<T extends Queued> {
   constructor(key: FairnessKey<T>, level: Level<T>) {
     this.key = key;
     this.level = level;
+  }
+
+  first(): T | undefined {
+    const item = this.firstAttempts.peek();
+    const retry = this.retries?.peek();
+    return retry !== undefined && retry.order < (item?.order ?? Infinity) ? retry : item;
+  }
+
+  add(item: T): void {
+    if (item.failed === 0) this.firstAttempts.put(item);
+    else (this.retries ??= new IndexedHeap<T>(byOrder)).put(item);
+  }
+
+  remove(item: T): void {
+    (this.retries?.has(item) === true ? this.retries : this.firstAttempts).remove(item);
   }
 }
 
@@ -109,12 +130,23 @@ export class Level<T extends Queued> {
 
   /** The item whose turn it is. */
   next(): T | undefined {
-    return this.#current?.items.peek();
+    return this.#current?.first();
+  }
+
+  /** The next item in the round that has not failed before. */
+  nextFirstAttempt(): T | undefined {
+    let lane = this.#current;
+    for (let left = Math.min(this.size, maxSearchedLanes); left > 0; left -= 1) {
+      const item = lane?.firstAttempts.peek();
+      if (item !== undefined) return item;
+      lane = lane?.next;
+    }
+    return undefined;
   }
 
   /** The item that has waited longest. */
   oldest(): T | undefined {
-    return this.#byAge.peek()?.items.peek();
+    return this.#byAge.peek()?.first();
   }
 
   /** Passes the turn on, because an item of this lane is being granted. */
@@ -124,7 +156,7 @@ export class Level<T extends Queued> {
 
   /** Lets a lane join, stay or leave after it has changed. */
   update(lane: Lane<T>): void {
-    const first = lane.key.isBlocked ? undefined : lane.items.peek();
+    const first = lane.key.isBlocked ? undefined : lane.first();
     const isMember = lane.ageIndex >= 0;
     if (first === undefined) {
       if (isMember) this.#leave(lane);

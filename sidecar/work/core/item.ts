@@ -172,7 +172,7 @@ export interface DemandProvider {
   rttMs: number | undefined;
   /** Its worker slots, as reported in its last Hello. */
   slots: number;
-  /** Why its application cannot accept items, as it reported. Only used in explanations. */
+  /** Why its application cannot accept items, as it reported. */
   notReady: NotReadyReason | undefined;
 }
 

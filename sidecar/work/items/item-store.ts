@@ -254,10 +254,8 @@ export class ItemStore {
   /** ready → leased. */
   lease(item: Item, lease: ItemLease): void {
     expectState(item, item.state === "ready");
-    const lane = laneOf(item);
-    lane.level.endTurn(lane);
     this.ready.remove(item, false);
-    this.limiter.countRunning(lane.key, 1);
+    this.limiter.countRunning(laneOf(item).key, 1);
     this.#setState(item, "leased");
     lease.previous = item.lease;
     if (lease.previous !== undefined) lease.previous.previous = undefined;

@@ -59,7 +59,7 @@ export class ReadyQueue {
     if (this.blockedBy(item) !== undefined) return;
     if ((this.uniqueKeys.first(item.uniqueKey) ?? item) !== item) return;
     const lane = laneOf(item);
-    lane.items.put(item);
+    lane.add(item);
     this.#count(lane, 1);
   }
 
@@ -71,7 +71,7 @@ export class ReadyQueue {
   remove(item: Item, hasEnded: boolean): void {
     if (item.readyIndex >= 0) {
       const lane = laneOf(item);
-      lane.items.remove(item);
+      lane.remove(item);
       this.#count(lane, -1);
       // A later item must not inherit the count. A level that is only blocked retains it.
       if (hasEnded && !isWaiting(lane.level)) lane.level.passedOver = 0;
@@ -93,18 +93,21 @@ export class ReadyQueue {
 
   /** Chooses the next item, which the caller must grant. It looks at no more than ten levels. */
   choose(): Item | undefined {
-    if (this.#levels.length === 1) return this.#levels[0]?.next();
-    const due = this.#levels.find(isDue);
-    const chosen = due ?? this.#levels.find(isWaiting);
-    if (chosen === undefined) return undefined;
-    if (due === undefined) for (const it of this.#levels) if (isWaiting(it)) it.passedOver += 1;
-    chosen.passedOver = 0;
-    const item = chosen.next();
-    const key = item?.lane?.key;
-    if (key?.owesTurn !== true) return item;
-    key.owesTurn = false;
-    const firsts = key.lanes.flatMap(({ items }) => items.peek() ?? []);
-    return firsts.sort((one, other) => one.order - other.order)[0];
+    const item = this.#next();
+    item?.lane?.level.endTurn(item.lane);
+    return item;
+  }
+
+  /**
+   * The next item of the highest priority that has not failed before. Its grant takes no turn of
+   * its key or priority, because a retry that it passes could otherwise lose every turn.
+   */
+  nextFirstAttempt(): Item | undefined {
+    for (const level of this.#levels) {
+      const item = level.nextFirstAttempt();
+      if (item !== undefined) return item;
+    }
+    return undefined;
   }
 
   /** @returns n if this priority gets one of n grants, or undefined if no higher one waits. */
@@ -130,6 +133,21 @@ export class ReadyQueue {
     const name = item.orderingKey;
     const head = name === undefined ? undefined : this.#keys.get(name)?.peek();
     return head === item ? undefined : head;
+  }
+
+  #next(): Item | undefined {
+    if (this.#levels.length === 1) return this.#levels[0]?.next();
+    const due = this.#levels.find(isDue);
+    const chosen = due ?? this.#levels.find(isWaiting);
+    if (chosen === undefined) return undefined;
+    if (due === undefined) for (const it of this.#levels) if (isWaiting(it)) it.passedOver += 1;
+    chosen.passedOver = 0;
+    const item = chosen.next();
+    const key = item?.lane?.key;
+    if (key?.owesTurn !== true) return item;
+    key.owesTurn = false;
+    const firsts = key.lanes.flatMap((lane) => lane.first() ?? []);
+    return firsts.sort((one, other) => one.order - other.order)[0];
   }
 
   #leaveKey(item: Item): void {

@@ -47,6 +47,10 @@ export interface DemandChannel {
   outbox: Delivery[];
   /** The index in the round-robin ring, or -1. */
   ringIndex: number;
+  /** It gets only first attempts that no other channel has credit for (failing-providers.ts). */
+  isRestricted: boolean;
+  /** Until then its provider counts as taking items, even without a lease or credit. */
+  activeUntilMs: number;
 }
 
 export class DemandChannels {
@@ -55,6 +59,8 @@ export class DemandChannels {
   /** The channels that can get an item now, served round-robin by `#cursor`. */
   readonly #ring: DemandChannel[] = [];
   #cursor = 0;
+  /** Channels that would be in the ring if they were not restricted, the next one first. */
+  readonly #restricted = new Set<DemandChannel>();
   /** Channels that have credit, but whose providers have reached `maxUnstartedBytes`. */
   readonly #throttled = new Set<DemandChannel>();
   /** Admitted channels without credit that have not been notified of a backlog. */
@@ -100,6 +106,8 @@ export class DemandChannels {
       backlogNotified: false,
       outbox: [],
       ringIndex: -1,
+      isRestricted: false,
+      activeUntilMs: -Infinity,
     };
     this.#channels.set(channelId, opened);
     return opened;
@@ -149,6 +157,7 @@ export class DemandChannels {
     channel.provider.admitted = false;
     this.#admitted -= 1;
     this.#leaveRing(channel);
+    this.#restricted.delete(channel);
     this.#throttled.delete(channel);
     this.#unnotified.delete(channel);
   }
@@ -175,6 +184,12 @@ export class DemandChannels {
     this.#updateRing(channel);
   }
 
+  setRestricted(channel: DemandChannel, isRestricted: boolean): void {
+    if (channel.isRestricted === isRestricted) return;
+    channel.isRestricted = isRestricted;
+    this.#updateRing(channel);
+  }
+
   /** Resumes the throttled channels whose providers have started enough items, and returns them. */
   resumeThrottled(): DemandChannel[] {
     if (this.#throttled.size === 0) return [];
@@ -189,20 +204,37 @@ export class DemandChannels {
     return this.#ring[this.#cursor];
   }
 
-  /** Adds a delivery to the channel from `nextWithCredit`, and advances the cursor. */
+  /** Moves the cursor to a preferred channel, and returns that. Undefined if none has credit. */
+  skipTo(isPreferred: (channel: DemandChannel) => boolean): DemandChannel | undefined {
+    for (let left = this.#ring.length; left > 0; left -= 1) {
+      const channel = this.nextWithCredit();
+      if (channel !== undefined && isPreferred(channel)) return channel;
+      this.#cursor += 1;
+    }
+    return undefined;
+  }
+
+  /** The next restricted channel in round-robin order. Undefined if none has credit. */
+  nextRestricted(): DemandChannel | undefined {
+    return this.#restricted.size === 0 ? undefined : this.#restricted.values().next().value;
+  }
+
+  /** Adds a delivery to the channel whose turn it is, and passes the turn on. */
   countDelivery(channel: DemandChannel, delivery: Delivery): void {
     channel.delivered += 1;
     channel.outbox.push(delivery);
-    this.#cursor += 1;
+    if (!channel.isRestricted) this.#cursor += 1;
     this.#updateRing(channel);
   }
 
   /** The channels to notify of a backlog. Each is returned only once until `clearBacklog`. */
-  takeUnnotified(): DemandChannel[] {
+  takeUnnotified(hasBacklog: (channel: DemandChannel) => boolean): DemandChannel[] {
     if (this.#unnotified.size === 0) return [];
-    const channels = [...this.#unnotified];
-    this.#unnotified.clear();
-    for (const channel of channels) channel.backlogNotified = true;
+    const channels = [...this.#unnotified].filter(hasBacklog);
+    for (const channel of channels) {
+      this.#unnotified.delete(channel);
+      channel.backlogNotified = true;
+    }
     return channels;
   }
 
@@ -214,14 +246,16 @@ export class DemandChannels {
 
   #updateRing(channel: DemandChannel): void {
     this.#throttled.delete(channel);
+    this.#restricted.delete(channel);
     if (channel.phase === "admitted" && creditOf(channel) > 0) {
       this.#unnotified.delete(channel);
       if (isThrottled(channel)) {
         this.#leaveRing(channel);
         this.#throttled.add(channel);
-        return;
-      }
-      if (channel.ringIndex < 0) {
+      } else if (channel.isRestricted) {
+        this.#leaveRing(channel);
+        this.#restricted.add(channel);
+      } else if (channel.ringIndex < 0) {
         channel.ringIndex = this.#ring.length;
         this.#ring.push(channel);
       }

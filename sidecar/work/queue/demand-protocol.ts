@@ -94,7 +94,7 @@ export function handleMessage(
       handleRenew(state, from, kind.value);
       return;
     case "notReady":
-      // Only used in explanations. Grants depend on credit alone.
+      // A provider that is not ready gets items all the same if it gives credit.
       if (channel.provider !== undefined)
         channel.provider.notReady = readNotReadyReason(kind.value);
       return;

@@ -11,6 +11,7 @@
  *   provider gives credit only for free slots that its application is pulling for. There is no
  *   prefetch.
  * - The queue grants ready items round-robin to the channels that have credit, in Deliver messages.
+ *   Retries avoid a provider that fails while others do not (failing-providers.ts).
  * - Backlog tells a provider without credit that items are waiting, so that it can move credit
  *   here.
  * - A provider withdraws credit by lowering the limit. Deliveries may be in flight, so it reuses
@@ -255,9 +256,9 @@ export class DemandQueue {
     const announceMs = this.#state.providersChanged
       ? this.#announcedAtMs + announcePeriodMs
       : Infinity;
-    const { store, options, schedules, isEnding } = this.#state;
+    const { store, options, schedules, failing, isEnding } = this.#state;
     const scheduleMs = isEnding ? Infinity : schedules.nextDeadlineMs;
-    return Math.min(store.nextDeadlineMs(options), announceMs, scheduleMs);
+    return Math.min(store.nextDeadlineMs(options), announceMs, scheduleMs, failing.nextDeadlineMs);
   }
 
   /** Runs a tick without inputs. Extra calls are harmless. */

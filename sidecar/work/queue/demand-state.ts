@@ -4,6 +4,7 @@ import type { DemandEffect } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import { type DemandChannel, DemandChannels } from "./demand-channels.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
+import { FailingProviders } from "./failing-providers.ts";
 import type { Item } from "../core/item.ts";
 import { itemInfoOf } from "../items/item-snapshot.ts";
 import { ItemStore } from "../items/item-store.ts";
@@ -43,6 +44,7 @@ export class DemandState {
   readonly components: DemandComponents;
   readonly store: ItemStore;
   readonly channels = new DemandChannels();
+  readonly failing = new FailingProviders(this.channels);
   /** The providers that were refused because of their contract. Only used in explanations. */
   readonly mismatches = new Mismatches();
   readonly contractCache: ContractCache;
@@ -117,6 +119,10 @@ export class DemandState {
       attemptFailed: (lapsed) => {
         this.counters.failed += 1;
         if (lapsed) this.counters.lapsed += 1;
+      },
+      providerEnded: (provider, hasFailed, nowMs) => {
+        if (hasFailed) this.failing.countFailure(provider, nowMs);
+        else this.failing.countResult(provider, nowMs);
       },
     });
   }

@@ -46,6 +46,8 @@ export type Reason =
       /** The number of this demand's items that they hold. */
       readonly leased: number;
     }
+  /** The item is a retry, and this provider has credit, but gets only first attempts for now. */
+  | { readonly code: "PROVIDER_FAILING"; readonly provider: string; readonly failedInARow: number }
   /** The application of a connected provider cannot accept items. */
   | {
       readonly code: "APPLICATION_NOT_LISTENING" | "APPLICATION_NOT_READY";
@@ -127,7 +129,7 @@ function readyReasons(state: DemandState, item: Item, nowMs: number): Reason[] {
     return [{ code: "ORDERING_KEY_BLOCKED", ticket, state: head.state }, ...queueWide];
   }
   // A removed demand dismisses its providers itself, so their absence is not a reason.
-  return state.removed ? queueWide : [...queueWide, ...providerReasons(state, nowMs)];
+  return state.removed ? queueWide : [...queueWide, ...providerReasons(state, item, nowMs)];
 }
 
 /** The reasons that apply to every item of the queue. */
@@ -140,10 +142,19 @@ function queueWideReasons(state: DemandState, nowMs: number): Reason[] {
   ];
 }
 
-/** Empty if a provider has credit, because then providers are not what blocks the item. */
-function providerReasons(state: DemandState, nowMs: number): Reason[] {
+/** Empty if a provider has credit for the item, because then providers are not what blocks it. */
+function providerReasons(state: DemandState, item: Item, nowMs: number): Reason[] {
   const admitted = [...state.channels.all()].filter(({ phase }) => phase === "admitted");
-  if (admitted.some((channel) => creditOf(channel) > 0)) return [];
+  const free = admitted.filter((channel) => creditOf(channel) > 0);
+  const isRetry = item.lane?.retries?.has(item) === true;
+  if (free.some(({ isRestricted }) => !isRetry || !isRestricted)) return [];
+  const failing = free.slice(0, maxReasonsPerKind).map(
+    (channel): Reason => ({
+      code: "PROVIDER_FAILING",
+      provider: channel.peer.nodeId,
+      failedInARow: state.failing.outlier(channel)?.failed ?? 0,
+    }),
+  );
   const mismatches = state.mismatches
     .recent(nowMs)
     .slice(-maxReasonsPerKind)
@@ -157,8 +168,9 @@ function providerReasons(state: DemandState, nowMs: number): Reason[] {
     );
   if (admitted.length === 0) return [{ code: "NO_PROVIDER" }, ...mismatches];
   const notReadyReasons = admitted.flatMap(({ provider }) => notReadyReason(provider));
-  const ready = admitted.filter(({ provider }) => provider?.notReady === undefined);
+  const ready = admitted.filter((it) => it.provider?.notReady === undefined && creditOf(it) === 0);
   return [
+    ...failing,
     ...(ready.length === 0 ? [] : [noCredit(ready)]),
     ...notReadyReasons.slice(0, maxReasonsPerKind),
     ...mismatches,

@@ -20,31 +20,48 @@ const maxDeliveredDeadlineMs = 2 ** 31 - 1;
 export function grantReady(state: DemandState, nowMs: number): void {
   const { store, channels } = state;
   state.credited.push(...channels.resumeThrottled());
+  state.failing.review(nowMs);
   const open = !state.options.paused && !state.closed && !state.removed;
   if (open && store.ready.grantable > 0) {
     const touched: DemandChannel[] = [];
     while (store.limiter.allowsGrant) {
-      const channel = channels.nextWithCredit();
-      if (channel === undefined) break;
-      const item = store.ready.choose();
-      if (item === undefined) break;
+      const next = nextGrant(state, nowMs);
+      if (next === undefined) break;
+      const { channel } = next;
       if (channel.outbox.length === 0) touched.push(channel);
-      channels.countDelivery(channel, grant(state, { item, channel, nowMs }));
+      channels.countDelivery(channel, grant(state, next));
+      if (!channel.isRestricted) state.failing.countGrant(channel, nowMs);
     }
     for (const channel of touched) flush(state, channel);
   }
   notifyEmptyBacklog(state);
   if (open && store.ready.grantable > 0 && store.limiter.allowsGrant) {
-    for (const channel of channels.takeUnnotified())
+    // A provider would move its credit back and forth for retries that it does not get.
+    const hasBacklog = ({ isRestricted }: DemandChannel): boolean =>
+      !isRestricted || store.ready.nextFirstAttempt() !== undefined;
+    for (const channel of channels.takeUnnotified(hasBacklog))
       sendBacklog(state, channel, store.ready.grantable);
   }
 }
 
-function grant(
-  state: DemandState,
-  to: { readonly item: Item; readonly channel: DemandChannel; readonly nowMs: number },
-): Delivery {
-  const { item, channel, nowMs } = to;
+interface Grant {
+  readonly item: Item;
+  readonly channel: DemandChannel;
+  readonly nowMs: number;
+}
+
+/** Chooses an item and its channel, which the caller must grant. See failing-providers.ts. */
+function nextGrant({ store, channels, failing }: DemandState, nowMs: number): Grant | undefined {
+  const channel = channels.nextWithCredit() ?? channels.nextRestricted();
+  if (channel === undefined) return undefined;
+  const item = channel.isRestricted ? store.ready.nextFirstAttempt() : store.ready.choose();
+  if (item === undefined) return undefined;
+  const better =
+    item.failed > 0 ? channels.skipTo((it) => failing.outlier(it) === undefined) : undefined;
+  return { item, channel: better ?? channel, nowMs };
+}
+
+function grant(state: DemandState, { item, channel, nowMs }: Grant): Delivery {
   const provider = channel.provider;
   if (provider === undefined) throw new Error("a channel with credit must have a provider");
   state.store.recordWait(item, nowMs);

@@ -4,6 +4,7 @@ import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.
 import type { DemandOptions } from "../items/demand-options.ts";
 import {
   type ApplicationErrorInfo,
+  type DemandProvider,
   type Item,
   type ItemLease,
   laneOf,
@@ -20,6 +21,8 @@ export interface SettlerListener {
   ended(item: Item): void;
   /** An attempt has failed. `lapsed` means that its lease expired or its provider was lost. */
   attemptFailed(lapsed: boolean): void;
+  /** A provider has delivered a result, or failed in a way that another attempt could mend. */
+  providerEnded(provider: DemandProvider, hasFailed: boolean, nowMs: number): void;
 }
 
 export interface FailedAttempt {
@@ -54,6 +57,7 @@ export class Settler {
     const hasFailed = lease.startedAtMs !== undefined && lease.isInterrupted !== true;
     if (lease.end === "lapsed" && hasFailed) this.#store.retractFailure(item);
     lease.end = "complete";
+    this.#listener.providerEnded(lease.provider, false, nowMs);
     // The result is retained for an hour, and must not pin other payloads that arrived with it.
     const retained = this.#results.retain(result, 0, result.length);
     this.#end(item, "done", { run: item.run, kind: "result", result: retained }, nowMs);
@@ -103,8 +107,10 @@ export class Settler {
     this.#store.recordFailure(item, error, at.nowMs);
     this.#listener.attemptFailed(end === "lapsed");
     const { retry } = at.options;
-    const final = attempt.error?.retryable === false || item.failed >= retry.maxAttempts;
-    if (!final) {
+    const isRetryable = attempt.error?.retryable !== false;
+    if (isRetryable && item.lease !== undefined)
+      this.#listener.providerEnded(item.lease.provider, true, at.nowMs);
+    if (isRetryable && item.failed < retry.maxAttempts) {
       this.#store.retries.countFailure(item, at.nowMs);
       const waitMs = attempt.delayMs ?? backoffMs(retry.backoff, item.failed, this.#random);
       item.isRetryDelay = true;

@@ -132,6 +132,8 @@ function messageOf(
       const providers = `${String(connected)} connected with ${formatCount(slots, "slot")}`;
       return `all providers are busy, or do not ask for items: ${providers}, working on ${formatCount(leased, "item")} of this Demand`;
     }
+    case "PROVIDER_FAILING":
+      return `it waits for another provider: ${reason.provider} is free, but has failed ${formatCount(reason.failedInARow, "attempt")} in a row`;
     case "APPLICATION_NOT_LISTENING":
       return `application not listening on port ${String(reason.port)} at provider ${reason.provider}`;
     case "APPLICATION_NOT_READY":

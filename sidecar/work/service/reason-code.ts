@@ -28,6 +28,8 @@ export const reasonCodes = [
   "NO_PROVIDER",
   /** Providers are connected, but all are busy, or their programs do not ask for items. */
   "NO_CREDIT",
+  /** The item is a retry. A provider is free, but it fails while others do not. */
+  "PROVIDER_FAILING",
   /** The application of a provider does not listen on its port. */
   "APPLICATION_NOT_LISTENING",
   /** The application of a provider listens, but is not ready yet. */
