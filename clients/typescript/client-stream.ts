@@ -46,6 +46,8 @@ export interface ReconnectorOptions<Command, Event> extends StreamListener<Event
   /** The first command of each stream. */
   readonly open: Command;
   readonly warn: WarningListener;
+  /** Whether the waits between two streams do. */
+  readonly keepsProcessAlive: boolean;
 }
 
 /** A sidecar in the same pod starts within this time. After it, the socket path may be wrong. */
@@ -60,7 +62,7 @@ export class Reconnector<Command, Event> {
   readonly stopped: Promise<void>;
   readonly #options: ReconnectorOptions<Command, Event>;
   readonly #stopping = new AbortController();
-  readonly #retry = new Retry(this.#stopping.signal);
+  readonly #retry: Retry;
   readonly #startedAtMs = performance.now();
   #stream: ClientStream<Command> | undefined;
   #isOpen = false;
@@ -70,6 +72,7 @@ export class Reconnector<Command, Event> {
 
   constructor(options: ReconnectorOptions<Command, Event>) {
     this.#options = options;
+    this.#retry = new Retry(this.#stopping.signal, options.keepsProcessAlive);
     this.stopped = this.#run();
   }
 
@@ -144,7 +147,7 @@ export class Reconnector<Command, Event> {
       const message = this.#wasEverOpen
         ? `The ${subject} has lost the connection to its sidecar (${reason}). It keeps trying.`
         : `The ${subject} has not reached its sidecar yet (${reason}). It keeps trying. Check ` +
-          "the path in CML.Config.useSidecar.";
+          "the path in SPILLWAY_SOCKET or in CML.Config.useSidecar.";
       warn({ code: "SIDECAR_UNREACHABLE", message });
     }
   }

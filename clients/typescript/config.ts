@@ -1,8 +1,9 @@
 /**
- * `CML.Config`: how this program reaches others. The program sets it before its first Demand or
- * Capability. The SDK reads no environment variables.
+ * `CML.Config`: how this program reaches others. A program that chooses nothing uses the sidecar of
+ * `SPILLWAY_SOCKET`. That is the only environment variable that the SDK reads.
  */
 import { isIP } from "node:net";
+import { isDeepStrictEqual } from "node:util";
 import { parseEndpoint } from "../../runtime/endpoint.ts";
 import { SdkError } from "./sdk-error.ts";
 import type { WarningListener } from "./warning.ts";
@@ -90,15 +91,22 @@ export type ResolvedConfig =
 /** Source: sockaddr_un(7), minus the terminating zero. */
 const socketPathLimitBytes = 107;
 
-/** The configuration of one program. */
+/** What the program has set, by the name of the call. */
+interface Calls {
+  readonly useSidecar?: string;
+  readonly setCredentials?: Credentials;
+  readonly setNoCAMode?: true;
+  readonly setMulticast?: MulticastSettings;
+  readonly setPeers?: readonly Address[];
+  readonly setListen?: Address & ListenOptions;
+}
+
+/** The configuration of one program. A call that changes nothing is allowed at any time. */
 export class Config {
-  #credentials: Credentials | undefined;
-  #noCa = false;
-  #multicast: MulticastSettings = {};
-  #socketPath: string | undefined;
-  #node: NodeSettings = {};
+  #calls: Calls = {};
+  #logger: SdkLogger | undefined;
   #warn: WarningListener | undefined;
-  #inUse = false;
+  #inUse: ResolvedConfig | undefined;
   #isIgnored = false;
 
   /**
@@ -106,13 +114,12 @@ export class Config {
    * @throws {SdkError} `INVALID_OPTION` if a part is not in PEM format, `CONFIG_IN_USE`.
    */
   setCredentials(credentials: Credentials): void {
-    this.#checkUnused("setCredentials");
     checkPem("certificate", credentials.certificate, "CERTIFICATE");
     checkPem("privateKey", credentials.privateKey, "PRIVATE KEY");
     if (credentials.ca !== undefined) {
       checkPem("ca", credentials.ca, "CERTIFICATE");
     }
-    this.#credentials = { ...credentials };
+    this.#record("setCredentials", { ...credentials });
   }
 
   /**
@@ -122,8 +129,7 @@ export class Config {
    * @throws {SdkError} `CONFIG_IN_USE`.
    */
   setNoCAMode(): void {
-    this.#checkUnused("setNoCAMode");
-    this.#noCa = true;
+    this.#record("setNoCAMode", true);
   }
 
   /**
@@ -132,7 +138,6 @@ export class Config {
    * @throws {SdkError} `INVALID_OPTION`, `CONFIG_IN_USE`.
    */
   setMulticast(address: string, options: MulticastOptions = {}): void {
-    this.#checkUnused("setMulticast");
     const first = Number(address.split(".")[0]);
     if (isIP(address) !== 4 || first < 224 || first > 239) {
       throw new SdkError(
@@ -148,11 +153,11 @@ export class Config {
         `setMulticast: port is ${port}. It must be a number from 1 to 65535.`,
       );
     }
-    this.#multicast = {
+    this.#record("setMulticast", {
       group: address,
       port,
       ...(interfaces === undefined ? {} : { interfaces: [...interfaces] }),
-    };
+    });
   }
 
   /**
@@ -162,14 +167,13 @@ export class Config {
    * @throws {SdkError} `INVALID_OPTION`, `CONFIG_IN_USE`.
    */
   setPeers(addresses: readonly string[]): void {
-    this.#checkUnused("setPeers");
     const peers = [addresses].flat().map((address) => {
       const peer = parseEndpoint(address);
       if (peer !== undefined && peer.port > 0) return peer;
       const message = `setPeers: "${address}" is not an address. Write HOST:PORT, such as 10.0.0.1:7700.`;
       throw new SdkError("INVALID_OPTION", message);
     });
-    this.#node = { ...this.#node, peers };
+    this.#record("setPeers", peers);
   }
 
   /**
@@ -178,7 +182,6 @@ export class Config {
    * @throws {SdkError} `INVALID_OPTION`, `CONFIG_IN_USE`.
    */
   setListen(address: string, { advertise }: ListenOptions = {}): void {
-    this.#checkUnused("setListen");
     const listen = parseEndpoint(address);
     if (listen === undefined || isIP(listen.host) === 0) {
       const message = `setListen: "${address}" is not an address. Write IP:PORT, such as 0.0.0.0:7700.`;
@@ -188,38 +191,33 @@ export class Config {
       const message = `setListen: advertise is ${advertise.join()}. Write at most 8 IP addresses.`;
       throw new SdkError("INVALID_OPTION", message);
     }
-    this.#node = {
-      ...this.#node,
-      listen: { ...listen, ...(advertise && { advertise: [...advertise] }) },
-    };
+    this.#record("setListen", { ...listen, ...(advertise && { advertise: [...advertise] }) });
   }
 
   /**
    * Writes the SDK's log to a pino logger: its warnings unless `onWarning` takes them, and without
-   * a sidecar also its connections and their errors. It never has requests or responses.
-   * @throws {SdkError} `CONFIG_IN_USE`.
+   * a sidecar also its connections and their errors. It never has requests or responses. A
+   * node without a sidecar keeps the logger that it has started with.
    */
   setLogger(logger: SdkLogger): void {
-    this.#checkUnused("setLogger");
-    this.#node = { ...this.#node, logger };
+    this.#logger = logger;
   }
 
   /**
-   * Uses the sidecar that listens on this unix socket. Credentials and multicast settings of the
-   * program are then ignored, because the sidecar has its own.
+   * Uses the sidecar that listens on this unix socket, whatever `SPILLWAY_SOCKET` says. Credentials
+   * and network settings are then ignored with a warning, because the sidecar has its own.
    * @throws {SdkError} `INVALID_OPTION`, `CONFIG_IN_USE`.
    */
   useSidecar(socketPath: string): void {
-    this.#checkUnused("useSidecar");
-    if (this.#isIgnored) return;
-    const sizeBytes = Buffer.byteLength(socketPath);
+    if (this.#isIgnored) return void (this.#calls = { ...this.#calls, useSidecar: "" });
+    const sizeBytes = Buffer.byteLength(socketPath ?? "");
     if (sizeBytes === 0 || sizeBytes > socketPathLimitBytes) {
       throw new SdkError(
         "INVALID_OPTION",
         `useSidecar: the socket path has ${sizeBytes} bytes. It must have 1 to ${socketPathLimitBytes}.`,
       );
     }
-    this.#socketPath = socketPath;
+    this.#record("useSidecar", socketPath);
   }
 
   /**
@@ -232,7 +230,7 @@ export class Config {
   /** Passes a warning to the listener. @internal */
   readonly warn: WarningListener = (warning) => {
     try {
-      const { logger } = this.#node;
+      const logger = this.#logger;
       if (this.#warn !== undefined) this.#warn(warning);
       else if (logger === undefined) emitNodeWarning(warning);
       else logger.warn({ code: warning.code, err: warning.cause }, warning.message);
@@ -242,13 +240,27 @@ export class Config {
     }
   };
 
+  /** Whether the program has chosen to run without a sidecar. @internal */
+  get isEmbedded(): boolean {
+    return isEmbedded(this.#calls);
+  }
+
+  /** The socket of the sidecar, if one is known. @internal */
+  get socketPath(): string | undefined {
+    return this.#calls.useSidecar ?? socketOfEnvironment();
+  }
+
   /**
    * Returns the configuration, and freezes it until `release`. @internal
    * @throws {SdkError} `NOT_CONFIGURED`.
    */
   use(): ResolvedConfig {
-    const resolved = this.#resolve();
-    this.#inUse = true;
+    const resolved = resolve(this.#calls);
+    if (resolved === undefined) throw new SdkError("NOT_CONFIGURED", notConfigured);
+    this.#inUse = resolved;
+    const logger = this.#logger;
+    if (resolved.mode === "embedded") return { ...resolved, ...(logger && { logger }) };
+    for (const call of Object.keys(this.#calls)) this.#warnIfIgnored(call);
     return resolved;
   }
 
@@ -259,32 +271,55 @@ export class Config {
 
   /** Allows changes again. @internal */
   release(): void {
-    this.#inUse = false;
+    this.#inUse = undefined;
   }
 
-  #resolve(): ResolvedConfig {
-    if (this.#socketPath !== undefined) {
-      return { mode: "sidecar", socketPath: this.#socketPath };
-    }
-    const embedded = { mode: "embedded", multicast: this.#multicast, ...this.#node } as const;
-    if (this.#noCa) return embedded;
-    if (this.#credentials !== undefined) return { ...embedded, credentials: this.#credentials };
-    throw new SdkError(
-      "NOT_CONFIGURED",
-      "The SDK is not configured. Before you create a Demand or a Capability, call " +
-        "CML.Config.useSidecar(path) or CML.Config.setCredentials({ certificate, privateKey }). In development, you can call CML.Config.setNoCAMode().",
-    );
-  }
-
-  #checkUnused(call: string): void {
-    if (this.#inUse) {
+  #record<Call extends keyof Calls>(call: Call, value: Calls[Call]): void {
+    const calls = { ...this.#calls, [call]: value };
+    if (this.#inUse !== undefined && !isDeepStrictEqual(resolve(calls), this.#inUse)) {
       throw new SdkError(
         "CONFIG_IN_USE",
-        `CML.Config.${call} was called too late, because a Demand or Capability already exists. ` +
-          "Call it before you create the first one, or after you have closed all of them.",
+        `CML.Config.${call} was called too late, because a Demand or Capability already uses ` +
+          "another configuration. Call it before the first one, or after you have closed all of them.",
       );
     }
+    if (!(call in this.#calls)) this.#warnIfIgnored(call);
+    this.#calls = calls;
   }
+
+  #warnIfIgnored(call: string): void {
+    if (this.#inUse?.mode !== "sidecar" || call === "useSidecar") return;
+    const message = `CML.Config.${call} has no effect, because this program uses a sidecar. Remove it.`;
+    this.warn({ code: "OPTION_IGNORED", message });
+  }
+}
+
+const notConfigured =
+  "SPILLWAY_SOCKET is not set, so this program has no sidecar. Start it with `spillway up`, or in " +
+  "a pod that gets a sidecar. In a test, call useTestEnvironment() of spillway/testing first. To " +
+  "run without a sidecar, call CML.Config.setCredentials(…), or CML.Config.setNoCAMode() in development.";
+
+function socketOfEnvironment(): string | undefined {
+  return process.env["SPILLWAY_SOCKET"] || undefined;
+}
+
+function isEmbedded({ useSidecar, setNoCAMode, setCredentials }: Calls): boolean {
+  return useSidecar === undefined && (setNoCAMode ?? setCredentials) !== undefined;
+}
+
+function resolve(calls: Calls): ResolvedConfig | undefined {
+  const { useSidecar: socketPath = socketOfEnvironment(), setMulticast: multicast = {} } = calls;
+  if (!isEmbedded(calls))
+    return socketPath === undefined ? undefined : { mode: "sidecar", socketPath };
+  const { setPeers: peers, setListen: listen } = calls;
+  const credentials = calls.setNoCAMode ? undefined : calls.setCredentials;
+  return {
+    mode: "embedded",
+    multicast,
+    ...(peers && { peers }),
+    ...(listen && { listen }),
+    ...(credentials && { credentials }),
+  };
 }
 
 function checkPem(field: string, value: unknown, label: string): void {

@@ -1,13 +1,14 @@
 /**
  * The package `spillway`. A Demand sends items and gets their outcomes. A Capability does the work.
- * Both use a sidecar (`CML.Config.useSidecar`), or run without one. This code reads no environment
- * variables.
+ * Both use the sidecar of `SPILLWAY_SOCKET`, unless `CML.Config` says otherwise.
  */
 import "./check-node.ts";
 export { busy } from "../../sidecar/sessions/table/index.ts";
 export { CML } from "./cml.ts";
 export { Capability } from "./work/capability.ts";
 export { Demand } from "./work/demand.ts";
+export { AddManyError } from "./work/add-many.ts";
+export { ItemError, WorkerError } from "./work/item-error.ts";
 export { SdkError } from "./sdk-error.ts";
 export { SessionCacheManager } from "./sessions/session-cache-manager.ts";
 export { RejectError, RetryableError } from "./work/work-error.ts";
@@ -16,6 +17,7 @@ export type {
   CapabilityOptions,
   Middleware,
   WorkContext,
+  WorkerOptions,
 } from "./work/capability-options.ts";
 export type { CloseOptions } from "./close-options.ts";
 export type { Config, Credentials, ListenOptions, MulticastOptions, SdkLogger } from "./config.ts";
@@ -24,8 +26,11 @@ export type {
   JsonContractOptions,
   ProtobufContractOptions,
 } from "./work/contract-options.ts";
-export type { HandlerContext, OutcomeHandler, WorkItemOptions } from "./work/demand.ts";
-export type { DemandOptions } from "./work/demand-options.ts";
+export type { AcceptedAdd, FailedAdd } from "./work/add-many.ts";
+export type { HandlerContext, OutcomeHandler } from "./work/demand.ts";
+export type { ItemHandle, ResultOptions } from "./work/item-handle.ts";
+export type { WorkItemOptions } from "./work/item-options.ts";
+export type { DemandOptions, DemandSettingsOptions } from "./work/demand-options.ts";
 export type { ItemStatus } from "./work/lookups.ts";
 export type { ApplicationError, Outcome, SystemError } from "./work/outcome.ts";
 export type { SessionEntry, SessionVersion } from "./sessions/session-cache-manager.ts";
@@ -45,7 +50,7 @@ export type {
   RevokedSessions,
   SessionsToRevoke,
 } from "../../sidecar/sessions/session-values.ts";
-export type { ItemRefusal, SdkErrorCode } from "./sdk-error.ts";
+export type { SdkErrorCode } from "./sdk-error.ts";
 export type { Ticket } from "./work/ticket.ts";
 export type { SdkWarning, WarningCode, WarningListener } from "./warning.ts";
 export type { WorkErrorOptions } from "./work/work-error.ts";

@@ -1,5 +1,13 @@
-/** One program: its configuration and the one backend that its Demands and Capabilities share. */
-import { Config } from "./config.ts";
+/**
+ * One program: its configuration, and what its Demands and Capabilities share.
+ *
+ * A hot reload runs a module again, and closes nothing that it made before. So Demands with one
+ * name and contract share a stream, and a Capability replaces the older one of its name. The
+ * program lives on `globalThis`, because a reload or a bundler may also copy this library.
+ */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { hash } from "node:crypto";
+import { Config, type ResolvedConfig } from "./config.ts";
 import { EmbeddedBackend } from "./embedded-backend/index.ts";
 import { openNode } from "./embedded-backend/open-node.ts";
 import { SdkError } from "./sdk-error.ts";
@@ -7,29 +15,31 @@ import { sidecarBackend } from "./sidecar-backend/index.ts";
 import type { ManagedSessions } from "./sessions/managed-sessions.ts";
 import type { ResolvedSessionOptions } from "./sessions/session-options.ts";
 import type { WarningListener } from "./warning.ts";
-import type { WorkItemOptions } from "./work/producer.ts";
-import type { Ticket } from "./work/ticket.ts";
-import type { WorkBackend } from "./work/work-backend.ts";
+import type { WorkItemOptions } from "./work/item-options.ts";
+import type { Outcome } from "./work/outcome.ts";
+import { Producer } from "./work/producer.ts";
+import { UnreadRefusals } from "./work/unread-refusals.ts";
+import type { DemandSpec, WorkBackend } from "./work/work-backend.ts";
 
-/** A counted reference to the backend. */
-export interface BackendHold {
-  readonly backend: WorkBackend;
-  /** Releases the reference. The last one closes the backend. Idempotent. */
-  release(): Promise<void>;
+/** A counted reference. */
+export interface Hold<Shared> {
+  readonly value: Shared;
+  /** Releases the reference. The last one closes the value. Call it once. */
+  readonly release: () => Promise<void>;
 }
 
-/** How `spillway/testing` watches what a program does. */
-export interface TestHooks {
+/** The backend of `spillway/testing`, which also watches what the program does. */
+export interface TestMode extends WorkBackend {
   /** Runs a function of the program. The clock stands still meanwhile. */
   run<T>(title: string, action: () => Promise<T>): Promise<T>;
-  /** Records an add. @returns the ticket for the program. */
-  observe<Res>(ticket: Ticket<Res>, add: ObservedAdd): Ticket<Res>;
+  /** A function of the program has thrown an error that it did not expect. */
+  reportError(error: unknown): void;
+  /** Records an accepted add. */
+  observe(add: ObservedAdd, outcome: Promise<Outcome<unknown>>): void;
+  /** Lets workers take items until this outcome has come. */
+  awaitOutcome<T>(outcome: Promise<T>): Promise<T>;
   /** Runs what is due within this time. */
   advance(durationMs: number): Promise<void>;
-}
-
-/** The backend of `spillway/testing`. */
-export interface TestMode extends WorkBackend, TestHooks {
   /** @param reopen is called once, when the test environment is reset. */
   openSessions(
     options: ResolvedSessionOptions,
@@ -37,27 +47,23 @@ export interface TestMode extends WorkBackend, TestHooks {
   ): Promise<ManagedSessions>;
 }
 
-/** One call of `addWorkItem`. */
+/** One add that the queue has accepted. */
 export interface ObservedAdd {
   readonly demand: string;
+  readonly ticket: string;
   readonly request: unknown;
   readonly options: WorkItemOptions;
 }
 
-/** The services that a Demand or Capability needs from its program. */
-export interface Host {
-  /** @throws {SdkError} `NOT_CONFIGURED`. */
-  acquire(): BackendHold;
-  readonly warn: WarningListener;
-  readonly testMode?: TestHooks | undefined;
-}
-
-/** The Host of a real program. */
-export class Program implements Host {
+/** The state of a process, or of one `TestEnvironment`. */
+export class Program {
   readonly config = new Config();
   readonly warn: WarningListener = this.config.warn;
-  #backend: WorkBackend | undefined;
-  #holdCount = 0;
+  readonly unreadRefusals = new UnreadRefusals(this.warn);
+  /** The newest open Capability of each name and contract. */
+  readonly capabilities = new Map<string, { close(): Promise<void> }>();
+  readonly #producers = new Map<string, Counted<Producer>>();
+  #backend: Counted<WorkBackend> | undefined;
   #testMode: TestMode | undefined;
   #hasSessions = false;
 
@@ -82,32 +88,94 @@ export class Program implements Host {
     this.#hasSessions = true;
   }
 
-  acquire(): BackendHold {
-    const backend = (this.#backend ??= this.#testMode ?? this.#open());
-    this.#holdCount += 1;
-    let released = false;
-    const release = async (): Promise<void> => {
-      if (released) {
-        return;
-      }
-      released = true;
-      this.#holdCount -= 1;
-      if (this.#holdCount === 0) {
-        this.#backend = undefined;
-        this.config.release();
-        await backend.close();
-      }
-    };
-    return { backend, release };
+  /** The Demands, Capabilities and SessionCacheManagers that `action` makes belong here. */
+  run<T>(action: () => T): T {
+    return ofProcess().scope.run(this, action);
   }
 
-  #open(): WorkBackend {
-    const config = this.config.use();
+  /** @throws {SdkError} `NOT_CONFIGURED`. */
+  #holdBackend(): Hold<WorkBackend> {
+    if (this.#backend === undefined) {
+      const backend = this.#testMode ?? this.openBackend(this.config.use());
+      this.#backend = new Counted(backend, () => {
+        this.#backend = undefined;
+        this.config.release();
+        return backend.close();
+      });
+    }
+    return this.#backend.hold();
+  }
+
+  /** @throws {SdkError} `NOT_CONFIGURED`, `INVALID_OPTION`. */
+  holdProducer(spec: DemandSpec): Hold<Producer> {
+    const key = hash("sha256", spec.contract.descriptorSet()) + JSON.stringify(spec);
+    const known = this.#producers.get(key);
+    if (known !== undefined) return known.hold();
+    const [endpoint, backend] = this.openEndpoint((it) => it.openDemand(spec));
+    const producer = new Producer(spec, endpoint, this.warn);
+    const counted = new Counted(producer, async () => {
+      this.#producers.delete(key);
+      await producer.close();
+      await backend.release();
+    });
+    this.#producers.set(key, counted);
+    return counted.hold();
+  }
+
+  /** Holds the backend, unless `open` throws. */
+  openEndpoint<T>(open: (backend: WorkBackend) => T): [T, Hold<WorkBackend>] {
+    const backend = this.#holdBackend();
+    try {
+      return [open(backend.value), backend];
+    } catch (error) {
+      void backend.release();
+      throw error;
+    }
+  }
+
+  protected openBackend(config: ResolvedConfig): WorkBackend {
     return config.mode === "sidecar"
       ? sidecarBackend(config.socketPath)
       : new EmbeddedBackend({ config, warn: this.warn, openNode });
   }
 }
 
-/** The program of this process. It is global because `CML.Config` is. */
-export const thisProgram = new Program();
+class Counted<Shared> {
+  readonly #value: Shared;
+  readonly #close: () => Promise<void>;
+  #count = 0;
+
+  constructor(value: Shared, close: () => Promise<void>) {
+    this.#value = value;
+    this.#close = close;
+  }
+
+  hold(): Hold<Shared> {
+    this.#count += 1;
+    const release = async (): Promise<void> => {
+      if (--this.#count === 0) await this.#close();
+    };
+    return { value: this.#value, release };
+  }
+}
+
+/** Only copies of one version share a program, because they call each other's internals. */
+const processKey: unique symbol = Symbol.for("spillway@0.1.0");
+
+interface ProcessState {
+  readonly program: Program;
+  readonly scope: AsyncLocalStorage<Program>;
+}
+
+function ofProcess(): ProcessState {
+  const globals: object & { [processKey]?: ProcessState } = globalThis;
+  return (globals[processKey] ??= { program: new Program(), scope: new AsyncLocalStorage() });
+}
+
+/** The program of this process, which `CML.Config` configures. */
+export const thisProgram = ofProcess().program;
+
+/** The program to which a new object belongs. */
+export function currentProgram(): Program {
+  return ofProcess().scope.getStore() ?? thisProgram;
+}

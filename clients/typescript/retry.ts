@@ -6,11 +6,13 @@ const backoff = { initialMs: 50, maxMs: 2_000 } as const;
 /** Waits between attempts, with exponential backoff and full jitter. */
 export class Retry {
   readonly #signal: AbortSignal;
+  readonly #keepsProcessAlive: boolean;
   #failures = 0;
 
   /** @param signal ends every wait. */
-  constructor(signal: AbortSignal) {
+  constructor(signal: AbortSignal, keepsProcessAlive = true) {
     this.#signal = signal;
+    this.#keepsProcessAlive = keepsProcessAlive;
   }
 
   /** Call this after a success. */
@@ -26,14 +28,14 @@ export class Retry {
     this.#failures += 1;
     // Many programs lose one sidecar together. Jitter keeps them from reconnecting together.
     const delayMs = Math.max(atLeastMs, Math.random() * backoffCeilingMs(backoff, this.#failures));
-    await pause(delayMs, this.#signal);
+    await pause(delayMs, this.#signal, this.#keepsProcessAlive);
   }
 }
 
 /** Sleeps, or returns early when the signal aborts. Never rejects. */
-export async function pause(delayMs: number, signal: AbortSignal): Promise<void> {
+export async function pause(delayMs: number, signal: AbortSignal, ref = true): Promise<void> {
   try {
-    await sleep(delayMs, undefined, { signal });
+    await sleep(delayMs, undefined, { signal, ref });
   } catch {
     // Aborted. The caller checks its signal.
   }

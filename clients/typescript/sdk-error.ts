@@ -1,15 +1,13 @@
+import { brandError } from "./error-brand.ts";
+
 /** Why the SDK refused. A closed list. */
 export type SdkErrorCode =
   /** An option is unknown, missing or out of range. The message names it. */
   | "INVALID_OPTION"
-  /** `CML.Config` was called too late: after the first Demand or Capability was created. */
+  /** `CML.Config` was changed too late: a Demand or Capability already uses it. */
   | "CONFIG_IN_USE"
-  /** `CML.Config` was not called. Set a sidecar, credentials or the development mode. */
+  /** `SPILLWAY_SOCKET` is not set, and `CML.Config` names neither a sidecar nor credentials. */
   | "NOT_CONFIGURED"
-  /** The item was refused. `refusal` says why. Only the promise `id` of a ticket rejects so. */
-  | "ITEM_REFUSED"
-  /** An item could not be looked up. `refusal` says why, for example `QUEUE_AWAY`. */
-  | "LOOKUP_FAILED"
   /** The Demand or the SessionCacheManager is already closed. */
   | "CLOSED"
   /** The SDK could not start without a sidecar. The message says why. */
@@ -49,26 +47,17 @@ export type SdkErrorCode =
   /** In `spillway/testing`, the work of one moment of the clock has not ended in time. */
   | "TEST_TIMEOUT";
 
-/** A refusal of an item, as the handler sees it in its system outcome. */
-export interface ItemRefusal {
-  readonly code: string;
-  readonly message: string;
-}
-
-/** The error that the SDK throws or rejects with. Match on `code`. */
+/** The error of a wrong program, and of sessions. Match on `code`. Items have `ItemError`. */
 export class SdkError extends Error {
   override readonly name = "SdkError";
   readonly code: SdkErrorCode;
-  /** With `ITEM_REFUSED` and `LOOKUP_FAILED`: the reason. */
-  readonly refusal: ItemRefusal | undefined;
 
-  constructor(
-    code: SdkErrorCode,
-    message: string,
-    options?: ErrorOptions & { readonly refusal?: ItemRefusal },
-  ) {
+  static {
+    brandError(this, "SdkError");
+  }
+
+  constructor(code: SdkErrorCode, message: string, options?: ErrorOptions) {
     super(message, options);
     this.code = code;
-    this.refusal = options?.refusal;
   }
 }

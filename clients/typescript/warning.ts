@@ -5,8 +5,12 @@ import { errorChain, formatStacks } from "./error-chain.ts";
 export type WarningCode =
   /** The development mode is on, so identities are not checked. */
   | "NO_CA_MODE"
-  /** A Demand has items, but `announce` was not called, so nobody gets them. */
-  | "NOT_ANNOUNCED"
+  /** Items of `addWorkItem` were refused, and the program has read none of their tickets. */
+  | "ITEMS_REFUSED"
+  /** An option in the code has no effect, because the sidecar follows its manifests. */
+  | "OPTION_IGNORED"
+  /** A Capability has replaced an older one of its name in this process, as in a hot reload. */
+  | "CAPABILITY_REPLACED"
   /** The sidecar does not respond. The SDK keeps trying. */
   | "SIDECAR_UNREACHABLE"
   /** The sidecar has no such Demand or Capability for this program. The SDK keeps trying. */

@@ -27,8 +27,8 @@ describe.each(["sidecar", "embedded"] as const)(
   (backend) => {
     async function demandFor(work: (request: unknown) => unknown): Promise<Demand> {
       const host = await hostOf(backend);
-      const capability = new Capability({ json: "mail" }, work, host);
-      const demand = new Demand({ json: "mail" }, host);
+      const capability = host.run(() => new Capability({ json: "mail" }, work));
+      const demand = host.run(() => new Demand({ json: "mail" }));
       onTestFinished(async () => {
         await Promise.all([capability.close({ graceMs: 0 }), demand.close({ graceMs: 0 })]);
       });
@@ -60,7 +60,7 @@ test.each([{ json: "letter" }, { request: Text, response: Text }])(
   "a program whose contract differs from its manifest gets an error naming both (%#)",
   async (contract) => {
     const host = await hostOf("sidecar");
-    const capability = new Capability({ ...contract, name: "mail" }, () => ({}), host);
+    const capability = host.run(() => new Capability({ ...contract, name: "mail" }, () => ({})));
     onTestFinished(() => capability.close({ graceMs: 0 }));
     const warning = await eventually(() =>
       host.warnings.find(({ code }) => code === "CONTRACT_MISMATCH"),

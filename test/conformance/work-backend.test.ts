@@ -50,7 +50,9 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
   });
 
   function demand(over: { readonly name?: string } = {}) {
-    const made = new Demand({ name: "texts", request: Text, response: Text, ...over }, rig.host);
+    const made = rig.host.run(
+      () => new Demand({ name: "texts", request: Text, response: Text, ...over }),
+    );
     closing.push(() => made.close({ graceMs: 0 }));
     made.announce();
     return made;
@@ -58,7 +60,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
 
   function capability(work: CapabilityFunction<StringValue, StringValue>, concurrency = 1) {
     const options = { name: "texts", request: Text, response: Text, concurrency };
-    const made = new Capability(options, work, rig.host);
+    const made = rig.host.run(() => new Capability(options, work));
     closing.push(() => made.close({ graceMs: 0 }));
     return made;
   }
@@ -87,7 +89,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
       undefined,
       undefined,
     ]);
-    await expect(queue.lookup("far")).rejects.toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+    await expect(queue.lookup("far")).rejects.toMatchObject({ code: "QUEUE_AWAY" });
   });
 
   test("sends and receives empty and large messages", async () => {
@@ -257,6 +259,8 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     const acknowledged = queue.addWorkItem({ value: "a" }, options);
     await acknowledged.id;
     const givenUp = queue.addWorkItem({ value: "a" }, options);
+    // The add leaves after the current task.
+    await Promise.resolve();
     givenUp.cancel();
     await givenUp.id;
     await queue.addWorkItem({ value: "behind any cancellation" }).id;
@@ -269,7 +273,9 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     const first = demand().addWorkItem({ value: "a" }, options);
     const firstId = await first.id;
     const othersHost = name.includes("socket") ? rig.host : embeddedHost(node);
-    const other = new Demand({ name: "texts", request: Text, response: Text }, othersHost);
+    const other = othersHost.run(
+      () => new Demand({ name: "texts", request: Text, response: Text }),
+    );
     closing.push(() => other.close({ graceMs: 0 }));
     other.announce();
     const second = other.addWorkItem({ value: "a" }, options);

@@ -17,9 +17,9 @@ import type {
   Endpoint,
   StreamListener,
 } from "../../clients/typescript/client-stream.ts";
-import type { BackendHold, Host } from "../../clients/typescript/program.ts";
+import { Program } from "../../clients/typescript/program.ts";
 import type { SdkWarning } from "../../clients/typescript/warning.ts";
-import type { WorkBackend } from "../../clients/typescript/work/work-backend.ts";
+import type { CapabilitySpec, WorkBackend } from "../../clients/typescript/work/work-backend.ts";
 
 abstract class FakeEndpoint<Command, Event> implements Endpoint<Command, Event> {
   closed = false;
@@ -69,11 +69,14 @@ export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEven
   }
 
   accept(number: bigint, ticket = `ticket-${number}`): void {
-    this.#numbers.set(ticket, (this.#numbers.get(ticket) ?? new Set<bigint>()).add(number));
+    const add = this.adds.findLast((it) => it.number === number);
+    if (add?.withoutOutcome !== true || this.watched.includes(ticket)) {
+      this.#numbers.set(ticket, (this.#numbers.get(ticket) ?? new Set<bigint>()).add(number));
+    }
     this.send({ case: "added", value: { number, ticket } });
   }
 
-  /** Sends the outcome for each add that got this ticket. */
+  /** Sends the outcome for each add and watch that awaits it. */
   sendOutcome(
     ticket: string,
     kind: MessageInitShape<typeof OutcomeSchema>["kind"],
@@ -103,6 +106,8 @@ export class FakeCapabilityEndpoint extends FakeEndpoint<WorkCommand, WorkEvent>
   readonly settled: Settle["kind"][] = [];
   /** Of the current stream. */
   credit = 0;
+  /** That of the manifest. */
+  concurrency = 1;
   /** Answers `drain` at once. */
   autoDrain = true;
   #lastDelivery = 0n;
@@ -125,7 +130,7 @@ export class FakeCapabilityEndpoint extends FakeEndpoint<WorkCommand, WorkEvent>
     if (kind.case === "settle") this.settled.push(kind.value.kind);
     if (kind.case === "open") {
       this.credit = 0;
-      this.send({ case: "opened", value: {} });
+      this.send({ case: "opened", value: { concurrency: this.concurrency } });
     }
     if (kind.case === "drain" && this.autoDrain) {
       this.credit = 0;
@@ -135,24 +140,22 @@ export class FakeCapabilityEndpoint extends FakeEndpoint<WorkCommand, WorkEvent>
 }
 
 /** A host whose backend the test controls. */
-export class FakeHost implements Host, WorkBackend {
+export class FakeHost extends Program implements WorkBackend {
   readonly warnings: SdkWarning[] = [];
   readonly demandEndpoints: FakeDemandEndpoint[] = [];
   readonly capabilityEndpoints: FakeCapabilityEndpoint[] = [];
-  holdCount = 0;
+  isOpen = false;
 
-  readonly warn = (warning: SdkWarning): void => {
-    this.warnings.push(warning);
-  };
+  constructor(mode: "sidecar" | "embedded" = "sidecar") {
+    super();
+    this.config.onWarning((warning) => this.warnings.push(warning));
+    if (mode === "sidecar") this.config.useSidecar("unused");
+    else this.config.setNoCAMode();
+  }
 
-  acquire(): BackendHold {
-    this.holdCount += 1;
-    return {
-      backend: this,
-      release: async () => {
-        this.holdCount -= 1;
-      },
-    };
+  protected override openBackend(): WorkBackend {
+    this.isOpen = true;
+    return this;
   }
 
   openDemand(): FakeDemandEndpoint {
@@ -161,11 +164,14 @@ export class FakeHost implements Host, WorkBackend {
     return endpoint;
   }
 
-  openCapability(): FakeCapabilityEndpoint {
+  openCapability({ settings }: CapabilitySpec): FakeCapabilityEndpoint {
     const endpoint = new FakeCapabilityEndpoint();
+    endpoint.concurrency = settings.concurrency;
     this.capabilityEndpoints.push(endpoint);
     return endpoint;
   }
 
-  async close(): Promise<void> {}
+  async close(): Promise<void> {
+    this.isOpen = false;
+  }
 }

@@ -2,7 +2,7 @@
 import { StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import type { AppServer } from "../../sidecar/http/server/app-server.ts";
 import { EmbeddedBackend } from "../../clients/typescript/embedded-backend/index.ts";
-import type { BackendHold, Host } from "../../clients/typescript/program.ts";
+import { Program } from "../../clients/typescript/program.ts";
 import { sidecarBackend } from "../../clients/typescript/sidecar-backend/index.ts";
 import type { SdkWarning } from "../../clients/typescript/warning.ts";
 import type { WorkBackend } from "../../clients/typescript/work/work-backend.ts";
@@ -22,20 +22,25 @@ export function textNode(): MemoryNode {
 }
 
 /** A program in a test: one backend, its warnings collected. */
-export class TestHost implements Host {
+export class TestHost extends Program {
   readonly warnings: SdkWarning[] = [];
   readonly #backend: WorkBackend;
 
   constructor(open: (warn: (warning: SdkWarning) => void) => WorkBackend) {
+    super();
+    this.config.onWarning((warning) => this.warnings.push(warning));
     this.#backend = open(this.warn);
+    if (this.#backend instanceof EmbeddedBackend) this.config.setNoCAMode();
+    else this.config.useSidecar("unused");
   }
 
-  readonly warn = (warning: SdkWarning): void => {
-    this.warnings.push(warning);
-  };
-
-  acquire(): BackendHold {
-    return { backend: this.#backend, release: async () => undefined };
+  /** The backend stays open until the test closes it. */
+  protected override openBackend(): WorkBackend {
+    return {
+      openDemand: (spec) => this.#backend.openDemand(spec),
+      openCapability: (spec) => this.#backend.openCapability(spec),
+      close: async () => undefined,
+    };
   }
 
   close(): Promise<void> {

@@ -192,7 +192,7 @@ const sidecarModules: readonly Module[] = [
       "sidecar/process",
       "sidecar/refusals",
     ],
-    ["@bufbuild/protobuf", "express-session", "@fastify/session", "@opentelemetry/api"],
+    ["@bufbuild/protobuf", "express-session", "@fastify/session", "@opentelemetry/api", "yaml"],
   ),
   ioModule(
     "sidecar/control",

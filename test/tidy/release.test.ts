@@ -89,7 +89,12 @@ describe("a release", () => {
 
   test("leaves the old version in no manifest and no page", () => {
     const changed = new Map(filesAtVersion(manifest.version, "99.0.0").map((it) => [it.path, it]));
-    const versioned = ["Dockerfile", "clients/python/pyproject.toml", "helm/spillway/Chart.yaml"];
+    const versioned = [
+      "Dockerfile",
+      "clients/typescript/program.ts",
+      "clients/python/pyproject.toml",
+      "helm/spillway/Chart.yaml",
+    ];
     expect([...changed.keys()]).toEqual(expect.arrayContaining(versioned));
     const old = new RegExp(`(?<![\\d.])${manifest.version.replaceAll(".", "\\.")}(?!\\.?\\d)`);
     const stale = readFiles(/^(?!test\/|CHANGELOG).*(\.(md|ya?ml|toml|py)|Dockerfile)$/)

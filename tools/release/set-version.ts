@@ -15,13 +15,15 @@ export function filesAtVersion(from: string, to: string): SourceFile[] {
   // Python would spell a pre-release differently, and npm would need a tag for it.
   if (!/^\d+\.\d+\.\d+$/.test(to)) throw new Error(`"${to}" is not a version such as 0.2.0`);
   const pattern = new RegExp(`(?<=${before.source})${from.replaceAll(".", "\\.")}\\b`, "gm");
-  return readFiles(/^(?!test\/).*(\.(md|yaml|toml)|Dockerfile)$/).flatMap(({ path, text }) => {
-    const changed =
-      path === "CHANGELOG.md"
-        ? text.replace("## Unreleased\n", `$&\n## ${to}\n`)
-        : text.replace(pattern, to);
-    return changed === text ? [] : [{ path, text: changed }];
-  });
+  return readFiles(/^(?!test\/).*(\.(md|yaml|toml)|Dockerfile|typescript\/program\.ts)$/).flatMap(
+    ({ path, text }) => {
+      const changed =
+        path === "CHANGELOG.md"
+          ? text.replace("## Unreleased\n", `$&\n## ${to}\n`)
+          : text.replace(pattern, to);
+      return changed === text ? [] : [{ path, text: changed }];
+    },
+  );
 }
 
 if (import.meta.main) {

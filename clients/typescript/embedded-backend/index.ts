@@ -8,7 +8,12 @@ import { realTimers as timers } from "../../../runtime/clock.ts";
 import type { WorkService } from "../../../sidecar/work/service/work-service.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { WarningListener } from "../warning.ts";
-import type { CapabilitySpec, DemandSpec, WorkBackend } from "../work/work-backend.ts";
+import {
+  capabilityKey,
+  type CapabilitySpec,
+  type DemandSpec,
+  type WorkBackend,
+} from "../work/work-backend.ts";
 import type { EmbeddedConfig, EmbeddedNode, EmbeddedSpecs, OpenNode } from "./embedded-node.ts";
 import { LocalStream } from "./local-stream.ts";
 
@@ -37,7 +42,8 @@ export class EmbeddedBackend implements WorkBackend {
   }
 
   openDemand(spec: DemandSpec): ReturnType<WorkBackend["openDemand"]> {
-    register(this.#demands, spec, "Demand");
+    if (this.#demands.has(spec.name)) throw nameTaken("Demand", spec.name);
+    this.#demands.set(spec.name, spec);
     const ready = async () => {
       const context = { work: await this.#configured(), timers, names: new Map() };
       const { produceHandler } = await import("../../../sidecar/work/api/grpc/produce-stream.ts");
@@ -50,7 +56,7 @@ export class EmbeddedBackend implements WorkBackend {
   }
 
   openCapability(spec: CapabilitySpec): ReturnType<WorkBackend["openCapability"]> {
-    register(this.#capabilities, spec, "Capability");
+    registerCapability(this.#capabilities, spec);
     const ready = async () => {
       const context = { work: await this.#configured(), timers };
       const { workHandler } = await import("../../../sidecar/work/api/grpc/work-stream.ts");
@@ -98,7 +104,7 @@ export class EmbeddedBackend implements WorkBackend {
     specs: Map<string, S>,
     spec: S,
   ): Promise<void> {
-    specs.delete(spec.name);
+    if (specs.get(spec.name) === spec) specs.delete(spec.name);
     const isRunning = this.#node !== undefined && !this.#failed.signal.aborted;
     if (isRunning && this.#demands.size + this.#capabilities.size > 0) {
       await this.#configured();
@@ -106,15 +112,19 @@ export class EmbeddedBackend implements WorkBackend {
   }
 }
 
-/** @throws {SdkError} `INVALID_OPTION` if the name is taken. */
-export function register<S extends { readonly name: string }>(
-  specs: Map<string, S>,
-  spec: S,
-  kind: string,
-): void {
-  if (specs.has(spec.name)) {
-    const message = `This program already has a ${kind} named "${spec.name}". Use another name.`;
-    throw new SdkError("INVALID_OPTION", message);
+/**
+ * A Capability with the same contract replaces the older one of its name.
+ * @throws {SdkError} `INVALID_OPTION` if one with another contract has the name.
+ */
+export function registerCapability(specs: Map<string, CapabilitySpec>, spec: CapabilitySpec): void {
+  const older = specs.get(spec.name);
+  if (older !== undefined && capabilityKey(older) !== capabilityKey(spec)) {
+    throw nameTaken("Capability", spec.name);
   }
   specs.set(spec.name, spec);
+}
+
+function nameTaken(kind: string, name: string): SdkError {
+  const message = `This program already has another ${kind} named "${name}". Use another name.`;
+  return new SdkError("INVALID_OPTION", message);
 }

@@ -18,7 +18,7 @@ import type {
   SessionsPage,
   SessionsToRevoke,
 } from "../../../sidecar/sessions/session-values.ts";
-import { type TestMode, thisProgram } from "../program.ts";
+import { currentProgram, type TestMode } from "../program.ts";
 import { SdkError } from "../sdk-error.ts";
 import { emitNodeWarning } from "../warning.ts";
 import type {
@@ -86,6 +86,7 @@ export class SessionCacheManager {
    * and tries again if it failed.
    */
   readonly ready: Promise<void>;
+  readonly #program = currentProgram();
   readonly #options: ResolvedSessionOptions;
   readonly #node: RelayNode | undefined;
   #opening: Promise<ManagedSessions> | undefined;
@@ -110,9 +111,9 @@ export class SessionCacheManager {
     relay?: RelayOptions | readonly RelayOptions[],
   ) {
     const named = isLruOptions(options) ? fromLruOptions(options) : options;
-    const isTest = thisProgram.testMode !== undefined;
-    const resolved = resolveSessionOptions(named, isTest);
-    thisProgram.addSessions();
+    const isTest = this.#program.testMode !== undefined;
+    const resolved = resolveSessionOptions(named, isTest ? "" : this.#program.config.socketPath);
+    this.#program.addSessions();
     this.#node = relay === undefined || isTest ? undefined : new RelayNode(resolved, relay);
     const { readOnly, waitMs, ttlMs, maxAgeMs } = named;
     const sidecar = this.#node?.location;
@@ -367,9 +368,9 @@ export class SessionCacheManager {
 
   async #open(): Promise<ManagedSessions> {
     try {
-      const sessions = await (thisProgram.testMode === undefined
+      const sessions = await (this.#program.testMode === undefined
         ? this.#openShared()
-        : this.#openInMemory(thisProgram.testMode));
+        : this.#openInMemory(this.#program.testMode));
       this.#sessions = sessions;
       this.#updateRemovalListener();
       this.#tierEvents.attach(sessions);

@@ -12,7 +12,7 @@ import { SdkError } from "../sdk-error.ts";
 
 /** A tier of a sidecar. */
 export interface TierPlace {
-  /** The sidecar's unix socket: the value of `SPILLWAY_SOCKET`. */
+  /** The sidecar's unix socket. */
   readonly socketPath: string;
   /** Name of the SessionTier. */
   readonly tier: string;
@@ -25,8 +25,11 @@ export interface SessionCacheOptions {
    * @default the table of the sidecar
    */
   readonly table?: string;
-  /** Instead of `table`: the socket of a sidecar, and the name of a SessionTier. @default none */
-  readonly sidecar?: TierPlace;
+  /**
+   * Instead of `table`: the name of a SessionTier. The socket is by default that of `CML.Config`,
+   * or else of `SPILLWAY_SOCKET`. @default none
+   */
+  readonly sidecar?: Pick<TierPlace, "tier"> & Partial<TierPlace>;
   /**
    * Create the table if it does not exist. At least one process must do this. If the table exists
    * with other sizes or another seed, a new one replaces it for all programs, and the sessions move
@@ -139,10 +142,10 @@ export function fromLruOptions(options: LruOptions): SessionCacheOptions {
   };
 }
 
-/** @param isTest A test needs no socket. @throws {SdkError} `INVALID_OPTION`. */
+/** @param defaultSocketPath is empty in a test. @throws {SdkError} `INVALID_OPTION`. */
 export function resolveSessionOptions(
   options: SessionCacheOptions,
-  isTest = false,
+  defaultSocketPath?: string,
 ): ResolvedSessionOptions {
   checkNames(options, optionNames);
   const { table, sidecar, create = false, readOnly = false, waitMs = 10_000 } = options;
@@ -161,17 +164,17 @@ export function resolveSessionOptions(
       "`create` needs `table`, and cannot be combined with `readOnly`. A sidecar creates its own table",
     );
   }
+  const socketPath = sidecar?.socketPath || defaultSocketPath;
   if (sidecar !== undefined) {
     if (options.ttlMs !== undefined || options.maxAgeMs !== undefined) {
       throw invalid(
         "`ttlMs` and `maxAgeMs` need `table`. With a sidecar, set `spec.ttl` of the SessionTier",
       );
     }
-    // Programs pass an environment variable here, which may be unset.
-    if (!sidecar.socketPath && !isTest) {
+    if (socketPath === undefined) {
       throw invalid(
-        "`sidecar.socketPath` is missing. In pods with a sidecar and under `spillway up`, it is " +
-          "in the variable SPILLWAY_SOCKET",
+        "SPILLWAY_SOCKET is not set, so this program has no sidecar. Start it with `spillway up` " +
+          "or in a pod that gets a sidecar, or pass `sidecar.socketPath`",
       );
     }
   }
@@ -181,7 +184,7 @@ export function resolveSessionOptions(
   const { entryCount, entrySizeBytes } = options;
   const hasGeometry = entryCount !== undefined || entrySizeBytes !== undefined;
   return {
-    location: sidecar ?? { table: table ?? "" },
+    location: sidecar ? { ...sidecar, socketPath: socketPath ?? "" } : { table: table ?? "" },
     create,
     request: hasGeometry ? { entryCount, entrySizeBytes } : undefined,
     hashSeed: options.hashSeed === undefined ? undefined : parseSeed(options.hashSeed),

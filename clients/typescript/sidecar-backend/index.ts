@@ -9,7 +9,7 @@ import { grpcEndpoint } from "./grpc-stream.ts";
  */
 export function sidecarBackend(socketPath: string): WorkBackend {
   return {
-    openDemand: () => grpcEndpoint(socketPath, produceMethod),
+    openDemand: () => grpcEndpoint(socketPath, produceMethod, { unref: true }),
     openCapability: () => grpcEndpoint(socketPath, workMethod),
     close: () => Promise.resolve(),
   };

@@ -1,5 +1,5 @@
 /** `spillway/testing`: the real engine in a test's own process, on a clock that the test moves. */
-import { thisProgram, Program, type Host } from "../program.ts";
+import { thisProgram, Program } from "../program.ts";
 import { checkOptions } from "../option-types.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { Demand } from "../work/demand.ts";
@@ -10,7 +10,8 @@ export type { AddedItem, TestOptions };
 
 const maxAdvanceMs = 366 * 86_400_000;
 
-let ofThisProcess: TestEnvironment | undefined;
+/** Each copy of this library finds the same environment. */
+const environmentKey: unique symbol = Symbol.for("spillway.testEnvironment");
 
 /**
  * Makes every Demand, Capability and SessionCacheManager of this process use one test environment,
@@ -18,7 +19,8 @@ let ofThisProcess: TestEnvironment | undefined;
  * @throws {SdkError} `CONFIG_IN_USE` if the application has already started without it.
  */
 export function useTestEnvironment(): TestEnvironment {
-  return (ofThisProcess ??= new TestEnvironment(thisProgram));
+  const holder: object & { [environmentKey]?: TestEnvironment } = thisProgram;
+  return (holder[environmentKey] ??= new TestEnvironment(thisProgram));
 }
 
 /**
@@ -26,15 +28,24 @@ export function useTestEnvironment(): TestEnvironment {
  * `runDue` and `advance`, and while somebody waits for an outcome. It needs no closing.
  */
 export class TestEnvironment {
-  /** Pass it as the last argument of `new Demand` or `new Capability` to use this environment. */
-  readonly host: Host;
+  readonly #program: Program;
   readonly #runtime: TestRuntime;
 
-  /** @param program is for `useTestEnvironment`. Leave it out. */
+  constructor();
+  /** @internal */
+  constructor(program: Program);
   constructor(program = new Program()) {
-    this.#runtime = new TestRuntime(program.warn);
+    this.#runtime = new TestRuntime(program);
     program.useTestMode(this.#runtime);
-    this.host = program;
+    this.#program = program;
+  }
+
+  /**
+   * Calls a function, which may be async. The Demands, Capabilities and SessionCacheManagers that
+   * it makes belong to this environment.
+   */
+  run<T>(action: () => T): T {
+    return this.#program.run(action);
   }
 
   /** The time of the environment's clock. `Date` is not changed. */
@@ -46,7 +57,7 @@ export class TestEnvironment {
    * Lists the items that a Demand has accepted from the program since the last `reset`, in order.
    * Adds that were merged by a key are one item.
    * @param demand the Demand, or its name.
-   * @throws {SdkError} `INVALID_OPTION` if no Demand of that name has been announced.
+   * @throws {SdkError} `INVALID_OPTION` if the program has no Demand of that name.
    */
   added<Req = unknown, Res = unknown>(
     demand: Demand<Req, Res> | string,
@@ -65,6 +76,7 @@ export class TestEnvironment {
    * a function of the program runs, unless that function waits for an outcome.
    * @param durationMs 0 to 366 days.
    * @throws {SdkError} `INVALID_OPTION`, or `TEST_TIMEOUT` if the work of one moment does not end.
+   * @throws the error of a function, unless it is a RejectError or a RetryableError.
    */
   async advance(durationMs: number): Promise<void> {
     if (!(typeof durationMs === "number" && durationMs >= 0 && durationMs <= maxAdvanceMs)) {
@@ -81,7 +93,12 @@ export class TestEnvironment {
    */
   async reset(options: TestOptions = {}): Promise<void> {
     const types = { now: "unchecked", demands: "unchecked", tiers: "unchecked" } as const;
-    checkOptions("reset", options, { ...types, timeoutMs: "number" });
+    checkOptions("reset", options, {
+      ...types,
+      manifests: "string",
+      allowErrors: "boolean",
+      timeoutMs: "number",
+    });
     await this.#runtime.reset(options);
   }
 }

@@ -18,14 +18,26 @@ import type { ResolvedSessionOptions } from "../sessions/session-options.ts";
 import { TableSessions } from "../sessions/table-sessions.ts";
 import type { WarningListener } from "../warning.ts";
 import { type Optional, resolveSettings } from "../work/demand-options.ts";
+import type { Manifests } from "./manifests.ts";
 import type { TestOptions } from "./test-values.ts";
+
+/** What a test node needs besides the options of `reset`. */
+export interface TestNodeComponents {
+  readonly manifests: Manifests | undefined;
+  /** Whether the program would run without a sidecar, so that the settings in its code hold. */
+  readonly isEmbedded: () => boolean;
+  readonly warn: WarningListener;
+  readonly onQueueRan: () => void;
+}
 
 /** The engine between two resets. */
 export class TestNode {
   readonly clock = new ManualClock(0);
   readonly timeoutMs: number;
+  readonly allowsErrors: boolean;
   /** The context of the produce and work streams' handlers. */
   readonly context;
+  readonly #components: TestNodeComponents;
   readonly #node: Node;
   readonly #startEpochMs: number;
   readonly #demands: ReadonlyMap<string, DemandSettings>;
@@ -35,7 +47,8 @@ export class TestNode {
   readonly #tables: Shm.SharedTable[] = [];
 
   /** @throws {SdkError} `INVALID_OPTION`. */
-  constructor(options: TestOptions, warn: WarningListener, onQueueRan: () => void) {
+  constructor(options: TestOptions, components: TestNodeComponents) {
+    const { manifests, warn, onQueueRan } = components;
     const { now = new Date(), demands = {}, tiers = {}, timeoutMs = 10_000 } = options;
     const { clock } = this;
     this.#startEpochMs = now.getTime?.();
@@ -43,8 +56,16 @@ export class TestNode {
       const message = `reset: now is ${String(now)}. It must be a valid Date, from 1970 on.`;
       throw new SdkError("INVALID_OPTION", message);
     }
-    this.#demands = resolveEach(demandSettings, demands);
-    this.#tiers = resolveEach(sessionTierSettings, tiers);
+    this.#components = components;
+    this.#demands = new Map([
+      ...(manifests?.demands ?? []),
+      ...resolveEach(demandSettings, demands),
+    ]);
+    this.#tiers = new Map([
+      ...(manifests?.tiers ?? []),
+      ...resolveEach(sessionTierSettings, tiers),
+    ]);
+    this.allowsErrors = options.allowErrors ?? false;
     this.timeoutMs = timeoutMs;
     const timers = {
       after(delayMs: number, callback: () => void) {
@@ -69,15 +90,21 @@ export class TestNode {
 
   /** @throws {SdkError} `INVALID_OPTION`, for example for a schedule. Nothing has changed then. */
   configure({ demands, capabilities }: EmbeddedSpecs): void {
+    const { manifests, isEmbedded } = this.#components;
     const inMemory = demands.map((spec) => {
-      const settings = this.#demands.get(spec.name) ?? spec.settings;
+      const own = isEmbedded() ? spec.settings : resolveSettings(demandSettings, {});
+      const settings = this.#settingsOf("Demand", spec.name, this.#demands) ?? own;
       const queue = { ...settings.queue, durability: "memory" } as const;
       // No worker is ever lost here, and fewer renewals make the clock faster.
       const lease = { ...settings.lease, durationMs: 3_600_000 };
       return { ...spec, settings: { ...settings, queue, lease } };
     });
+    const workers = capabilities.map((spec) => {
+      const settings = this.#settingsOf("Capability", spec.name, manifests?.capabilities);
+      return { ...spec, settings: settings ?? spec.settings };
+    });
     try {
-      this.#node.configure(nodeResourcesOf({ demands: inMemory, capabilities }), []);
+      this.#node.configure(nodeResourcesOf({ demands: inMemory, capabilities: workers }), []);
     } catch (cause) {
       throw new SdkError("INVALID_OPTION", errorMessage(cause), { cause });
     }
@@ -94,7 +121,9 @@ export class TestNode {
     const { location } = options;
     const name = "tier" in location ? location.tier : location.table;
     const tier =
-      "tier" in location && (this.#tiers.get(name) ?? resolveSettings(sessionTierSettings, {}));
+      "tier" in location &&
+      (this.#settingsOf("SessionTier", name, this.#tiers) ??
+        resolveSettings(sessionTierSettings, {}));
     const life = tier ? { ttlMs: tier.ttl.idleMs, maxAgeMs: tier.ttl.absoluteMs } : options;
     const memory =
       this.#memories.get(name) ?? shm.memoryGeneration(tier ? tier.table : options.request);
@@ -111,6 +140,14 @@ export class TestNode {
 
   close(): void {
     this.#node.close("the test environment was reset");
+  }
+
+  /** @throws {SdkError} `INVALID_OPTION` if the manifests lack it, as a sidecar would refuse it. */
+  #settingsOf<T>(kind: string, name: string, known?: ReadonlyMap<string, T>): T | undefined {
+    const { manifests } = this.#components;
+    if (manifests === undefined || known?.has(name)) return known?.get(name);
+    const message = `The manifests in ${manifests.path} have no ${kind} ${name}. Add one, or correct the name.`;
+    throw new SdkError("INVALID_OPTION", message);
   }
 }
 

@@ -13,14 +13,14 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 import { produceHandler } from "../../../sidecar/work/api/grpc/produce-stream.ts";
 import { workHandler } from "../../../sidecar/work/api/grpc/work-stream.ts";
 import type { Endpoint, StreamListener } from "../client-stream.ts";
-import { register } from "../embedded-backend/index.ts";
+import { registerCapability } from "../embedded-backend/index.ts";
 import { type HandlerFactory, LocalStream } from "../embedded-backend/local-stream.ts";
-import type { ObservedAdd, TestMode } from "../program.ts";
+import type { ObservedAdd, Program, TestMode } from "../program.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { ResolvedSessionOptions } from "../sessions/session-options.ts";
-import type { WarningListener } from "../warning.ts";
-import type { Ticket } from "../work/ticket.ts";
+import type { Outcome } from "../work/outcome.ts";
 import type { CapabilitySpec, DemandSpec } from "../work/work-backend.ts";
+import type { Manifests } from "./manifests.ts";
 import { TestNode } from "./test-node.ts";
 import type { AddedItem, TestOptions } from "./test-values.ts";
 
@@ -37,7 +37,7 @@ const currentTask = new AsyncLocalStorage<Task>();
 /** The inside of a `TestEnvironment`. */
 export class TestRuntime implements TestMode {
   node: TestNode;
-  readonly #warn: WarningListener;
+  readonly #program: Program;
   /** Several objects may use one Demand, as with a sidecar. The last one's options hold. */
   readonly #demands = new Set<DemandSpec>();
   /** It also has those that are closed. */
@@ -47,14 +47,19 @@ export class TestRuntime implements TestMode {
   readonly #tasks = new Set<Task>();
   /** Each moves a stream or a SessionCacheManager to the current node. */
   readonly #movers = new Set<() => unknown>();
+  /** Unexpected errors of the program's functions, which `advance` has yet to throw. */
+  readonly #errors: unknown[] = [];
+  /** Each fails a wait of the test for an outcome. */
+  readonly #rejecters = new Set<(error: unknown) => void>();
+  #advanceCount = 0;
   /** The calls of `advance` and the awaited outcomes, for whose sake workers take items. */
   #waiterCount = 0;
   /** Counts the events of streams and the runs of queues. */
   #activity = 0;
 
-  constructor(warn: WarningListener) {
-    this.#warn = warn;
-    this.node = new TestNode({}, warn, this.#stir);
+  constructor(program: Program) {
+    this.#program = program;
+    this.node = this.#createNode({});
   }
 
   openDemand(spec: DemandSpec): ReturnType<TestMode["openDemand"]> {
@@ -65,8 +70,9 @@ export class TestRuntime implements TestMode {
   }
 
   openCapability(spec: CapabilitySpec): ReturnType<TestMode["openCapability"]> {
-    register(this.#capabilities, spec, "Capability");
-    const remove = () => this.#capabilities.delete(spec.name);
+    registerCapability(this.#capabilities, spec);
+    const remove = () =>
+      this.#capabilities.get(spec.name) === spec && this.#capabilities.delete(spec.name);
     return this.#endpoint((stream) => workHandler(stream, this.node.context), remove);
   }
 
@@ -91,26 +97,30 @@ export class TestRuntime implements TestMode {
     }
   }
 
-  observe<Res>(issued: Ticket<Res>, add: ObservedAdd): Ticket<Res> {
-    const record = async (ticket: string): Promise<void> => {
-      const item = { ...add, ticket, outcome: undefined };
-      this.#items.set(ticket, item);
-      Object.assign(item, { outcome: await issued.outcome });
-    };
-    issued.id.then(record, () => undefined);
-    const awaitOutcome = () => {
-      const task = currentTask.getStore() ?? { awaitedCount: 0 };
-      task.awaitedCount += 1;
-      void this.#working(() => issued.outcome).then(() => (task.awaitedCount -= 1));
-      return issued.outcome;
-    };
-    return {
-      id: issued.id,
-      cancel: () => issued.cancel(),
-      get outcome() {
-        return awaitOutcome();
-      },
-    };
+  reportError(error: unknown): void {
+    if (this.node.allowsErrors) return;
+    if (this.#advanceCount > 0 || this.#rejecters.size === 0) this.#errors.push(error);
+    for (const reject of this.#rejecters) reject(error);
+  }
+
+  observe(add: ObservedAdd, outcome: Promise<Outcome<unknown>>): void {
+    const item = { ...add, outcome: undefined };
+    this.#items.set(add.ticket, item);
+    void outcome.then((it) => Object.assign(item, { outcome: it }));
+  }
+
+  async awaitOutcome<T>(outcome: Promise<T>): Promise<T> {
+    const task = currentTask.getStore();
+    const { promise: failure, reject } = Promise.withResolvers<never>();
+    // The test gets an error, and not the function that happens to wait.
+    if (task === undefined) this.#rejecters.add(reject);
+    else task.awaitedCount += 1;
+    try {
+      return await this.#working(() => Promise.race([outcome, failure]));
+    } finally {
+      this.#rejecters.delete(reject);
+      if (task !== undefined) task.awaitedCount -= 1;
+    }
   }
 
   async itemsOf(which: { readonly name: string } | string): Promise<AddedItem<unknown, unknown>[]> {
@@ -118,7 +128,7 @@ export class TestRuntime implements TestMode {
     // With a misspelt name, a test that expects no items could not fail.
     if (typeof which === "string" && !this.#demandNames.has(name)) {
       const known = [...this.#demandNames].join(", ") || "none";
-      const message = `added: no Demand "${name}" has been announced. These have: ${known}.`;
+      const message = `added: the program has no Demand "${name}". It has: ${known}.`;
       throw new SdkError("INVALID_OPTION", message);
     }
     await this.#settle();
@@ -133,18 +143,27 @@ export class TestRuntime implements TestMode {
     await checkEventLoop();
     // The queue first gets all earlier adds, so that their priorities and keys take effect.
     await this.#settle();
+    const runDue = async (): Promise<void> => {
+      await this.#settle(true);
+      if (this.#errors.length > 0) throw this.#errors.splice(0)[0];
+    };
+    this.#advanceCount += 1;
     await this.#working(async () => {
-      do await this.#settle(true);
+      do await runDue();
       while (this.node === node && node.clock.fireNext(endMs));
       node.clock.advanceTo(Math.max(endMs, node.clock.nowMs()));
       node.sweepSessions();
-      await this.#settle(true);
-    });
+      await runDue();
+    }).finally(() => (this.#advanceCount -= 1));
   }
 
   async reset(options: TestOptions): Promise<void> {
     await checkEventLoop();
-    const next = new TestNode(options, this.#warn, this.#stir);
+    const { manifests: path } = options;
+    // Tests without manifests do not load the YAML parser.
+    const manifests =
+      path === undefined ? undefined : (await import("./manifests.ts")).readManifests(path);
+    const next = this.#createNode(options, manifests);
     this.#configure(next);
     this.node.setWorking(false);
     await this.#settle();
@@ -156,8 +175,15 @@ export class TestRuntime implements TestMode {
     await this.#settle();
     this.#items.clear();
     this.#tasks.clear();
+    this.#errors.length = 0;
     await Promise.all(movers.map(async (move) => move()));
     await this.#settle();
+  }
+
+  #createNode(options: TestOptions, manifests?: Manifests): TestNode {
+    const { config, warn } = this.#program;
+    const isEmbedded = () => config.isEmbedded;
+    return new TestNode(options, { manifests, isEmbedded, warn, onQueueRan: this.#stir });
   }
 
   readonly #stir = (): void => {

@@ -2,30 +2,40 @@
 import type { DemandSettings, SessionTierSettings } from "../../../resources/settings/index.ts";
 import type { Optional } from "../work/demand-options.ts";
 import type { Outcome } from "../work/outcome.ts";
-import type { WorkItemOptions } from "../work/producer.ts";
+import type { WorkItemOptions } from "../work/item-options.ts";
 
 /** The options of `reset`. They hold until the next one. */
 export interface TestOptions {
   /** Where the clock starts. @default the real time */
   readonly now?: Date;
   /**
-   * The settings of Demands by name, as in their manifests, but with durations in ms.
-   * @default the options of `new Demand`
+   * A YAML file with the application's manifests, or a folder of such files. Each Demand,
+   * Capability and SessionTier then has the settings that it has with a sidecar. @default none
+   */
+  readonly manifests?: string;
+  /**
+   * The settings of Demands by name, with durations in ms. They replace those of a manifest.
+   * @default those of `manifests`, or else the defaults
    */
   readonly demands?: Readonly<Record<string, Optional<DemandSettings>>>;
-  /** The same for SessionTiers. @default the defaults of a manifest */
+  /** The same for SessionTiers. @default those of `manifests`, or else the defaults */
   readonly tiers?: Readonly<Record<string, Optional<Pick<SessionTierSettings, "table" | "ttl">>>>;
+  /**
+   * Lets a function throw any error, which is then retried as in production. Otherwise an error
+   * that is neither a RejectError nor a RetryableError is thrown in the test. @default false
+   */
+  readonly allowErrors?: boolean;
   /** The real time that the work of one moment of the clock may take, in ms. @default 10,000 */
   readonly timeoutMs?: number;
 }
 
 /** An item that the program has added. */
 export interface AddedItem<Req, Res> {
-  /** Its id, for `Demand.lookup`. */
+  /** Its id, for `Demand.result` and `Demand.lookup`. */
   readonly ticket: string;
   /** The request as a worker gets it. */
   readonly request: Req;
-  /** The options of `addWorkItem`. */
+  /** The options of the add. */
   readonly options: WorkItemOptions;
   /** Undefined until the item has finished. */
   readonly outcome: Outcome<Res> | undefined;

@@ -1,22 +1,27 @@
-import type { CapabilitySettings } from "../../../resources/settings/index.ts";
 import type { MessageInput } from "../../../sidecar/contract/message-codec.ts";
 import type { ContractOptions } from "./contract-options.ts";
-import type { Optional } from "./demand-options.ts";
 
-/**
- * Options of a Capability. With a sidecar, the manifest sets `maxDemands` and the upper limit of
- * `concurrency`.
- */
-export type CapabilityOptions<Req, Res> = ContractOptions<Req, Res> &
-  Optional<Pick<CapabilitySettings, "concurrency" | "maxDemands">> & {
-    /** Runs around each attempt. @default none */
-    readonly middleware?: Middleware<NoInfer<Req>, NoInfer<Res>>;
-    /**
-     * Ends the process with exit code 1, so that it is restarted, once functions that ignore their
-     * aborted `signal` have held all slots for this long, in ms. @default never
-     */
-    readonly exitWhenStuckMs?: number;
-  };
+/** Options of a Capability: its contract, its name, and how it works. */
+export type CapabilityOptions<Req, Res> = ContractOptions<Req, Res> & WorkerOptions<Req, Res>;
+
+/** How a Capability works. */
+export interface WorkerOptions<Req, Res> {
+  /**
+   * How many items this process works on at once. With a sidecar it can only lower the
+   * manifest's `concurrency`, which limits all processes of a pod together.
+   * @default that of the manifest, or 1 without a sidecar
+   */
+  readonly concurrency?: number;
+  /** Only without a sidecar: to how many queues it connects at once. @default as in a manifest */
+  readonly maxDemands?: number;
+  /** Runs around each attempt. @default none */
+  readonly middleware?: Middleware<NoInfer<Req>, NoInfer<Res>>;
+  /**
+   * Ends the process with exit code 1, so that it is restarted, once functions that ignore their
+   * aborted `signal` have held all slots for this long, in ms. @default never
+   */
+  readonly exitWhenStuckMs?: number;
+}
 
 /**
  * Runs around each attempt. `next` calls the function of the Capability. What the middleware
@@ -37,6 +42,8 @@ export interface WorkContext {
   readonly signal: AbortSignal;
   /** 1 for the first attempt. Above 1, an earlier attempt may have done a part of the work. */
   readonly attempt: number;
+  /** If this attempt fails, the item is dead, because `retry.maxAttempts` is reached. */
+  readonly isLastAttempt: boolean;
   /** How often the item was failed with `holdKeyMs`. `attempt` does not count those. */
   readonly holds: number;
   /** The time of the item's schedule, or its `runAt`. It is the same in every attempt. */

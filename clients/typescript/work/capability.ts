@@ -4,18 +4,24 @@
 import type { ApplicationError } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { MessageCodec, MessageInput } from "../../../sidecar/contract/message-codec.ts";
 import { apiLimits } from "../../../sidecar/http/limits.ts";
-import type { CapabilityFunction, CapabilityOptions, WorkContext } from "./capability-options.ts";
+import type {
+  CapabilityFunction,
+  CapabilityOptions,
+  WorkContext,
+  WorkerOptions,
+} from "./capability-options.ts";
 import { resolveGraceMs, type CloseOptions } from "../close-options.ts";
-import { resolveProgramContract } from "./contract-options.ts";
-import { resolveSettings } from "./demand-options.ts";
+import { captureContext } from "./async-context.ts";
+import { resolveProgramContract, withJsonName } from "./contract-options.ts";
+import { ignoredSettingsWarning, resolveSettings } from "./demand-options.ts";
 import { capabilitySettings } from "../../../resources/settings/index.ts";
 import { checkFunction, checkOptions, type OptionTypes } from "../option-types.ts";
-import { thisProgram, type BackendHold, type Host } from "../program.ts";
+import { currentProgram, type Hold } from "../program.ts";
 import { truncate } from "../error-chain.ts";
 import { SdkError } from "../sdk-error.ts";
 import { StuckAttempts } from "./stuck-attempts.ts";
 import { startSpan } from "./tracing.ts";
-import { validatePayloadSize } from "./work-backend.ts";
+import { capabilityKey, validatePayloadSize, type WorkBackend } from "./work-backend.ts";
 import { toApplicationError, RejectError, RetryableError } from "./work-error.ts";
 import { type Attempt, type Settlement, Worker } from "./worker.ts";
 
@@ -32,31 +38,46 @@ const optionTypes: OptionTypes<CapabilityOptions<unknown, unknown>> = {
 
 const dayMs = 86_400_000;
 
-/** Does work for every Demand with the same contract. It starts at once. */
+/**
+ * A worker: it does the items of every Demand with the same contract. It starts at once, and keeps
+ * the process alive until it is closed.
+ * @example
+ * new Capability("mails", async (mail: Mail) => send(mail));
+ */
 export class Capability<Req = unknown, Res = unknown> {
   /** The name, as in manifests and in `spillway status`. */
   readonly name: string;
   readonly #request: MessageCodec<Req>;
   readonly #response: MessageCodec<Res>;
   readonly #function: CapabilityFunction<Req, Res>;
-  readonly #host: Host;
-  readonly #hold: BackendHold;
+  readonly #program = currentProgram();
+  readonly #key: string;
+  readonly #hold: Hold<WorkBackend>;
   readonly #worker: Worker;
   #closed: Promise<void> | undefined;
   #hasWarnedOfMismatch = false;
 
   /**
-   * @param work does one item. Up to `concurrency` calls run at once.
-   * @param host the program it belongs to. Tests pass their own.
+   * It replaces an older Capability of this process with the same name and contract.
+   * @param name the name of the Capability and of its contract, `{ json: NAME }`.
+   * @param work does one item. Each call begins in the current context of `AsyncLocalStorage`.
    * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
    */
   constructor(
-    options: CapabilityOptions<Req, Res>,
+    name: string,
     work: CapabilityFunction<Req, NoInfer<Res>>,
-    host: Host = thisProgram,
+    options?: WorkerOptions<Req, Res>,
+  );
+  /** This form takes protobuf messages, or a name that differs from that of the contract. */
+  constructor(options: CapabilityOptions<Req, Res>, work: CapabilityFunction<Req, NoInfer<Res>>);
+  constructor(
+    first: string | CapabilityOptions<Req, Res>,
+    work: CapabilityFunction<Req, Res>,
+    third?: WorkerOptions<Req, Res>,
   ) {
+    const options = withJsonName("new Capability", first, third);
     const contract = resolveProgramContract(options);
-    const { middleware, exitWhenStuckMs } = options;
+    const { middleware, exitWhenStuckMs, concurrency, maxDemands } = options;
     checkOptions("new Capability", options, optionTypes);
     checkFunction("The second argument", work);
     if (middleware !== undefined) checkFunction("middleware", middleware);
@@ -71,24 +92,30 @@ export class Capability<Req = unknown, Res = unknown> {
         ? work
         : (item, context) => middleware(item, context, async () => work(item, context));
     this.name = contract.name;
-    const spec = {
-      name: this.name,
-      contract: contract.spec,
-      settings: resolveSettings(capabilitySettings, {
-        concurrency: options.concurrency,
-        maxDemands: options.maxDemands,
-      }),
-    };
-    this.#host = host;
-    this.#hold = host.acquire();
+    const settings = resolveSettings(capabilitySettings, { concurrency, maxDemands });
+    const spec = { name: this.name, contract: contract.spec, settings };
+    const program = this.#program;
+    const { warn, testMode } = program;
+    const [endpoint, hold] = program.openEndpoint((backend) => backend.openCapability(spec));
+    const inContext = captureContext();
+    const title = `the Capability ${this.name}`;
+    this.#hold = hold;
     this.#worker = new Worker(spec, {
-      endpoint: this.#hold.backend.openCapability(spec),
+      endpoint,
+      concurrency,
       run: (attempt) =>
-        host.testMode?.run(`the Capability ${this.name}`, () => this.#tracedAttempt(attempt)) ??
-        this.#tracedAttempt(attempt),
-      warn: host.warn,
-      stuck: new StuckAttempts(spec, host.warn, exitWhenStuckMs),
+        inContext(
+          () =>
+            testMode?.run(title, () => this.#tracedAttempt(attempt)) ??
+            this.#tracedAttempt(attempt),
+        ),
+      warn,
+      stuck: new StuckAttempts(this.name, warn, exitWhenStuckMs),
     });
+    const ignored = ignoredSettingsWarning(`Capability ${this.name}`, { maxDemands });
+    if (ignored && !program.config.isEmbedded) warn(ignored);
+    this.#key = capabilityKey(spec);
+    this.#replaceOlder();
   }
 
   /**
@@ -107,7 +134,21 @@ export class Capability<Req = unknown, Res = unknown> {
     return this.close();
   }
 
+  #replaceOlder(): void {
+    const { capabilities, warn } = this.#program;
+    const older = capabilities.get(this.#key);
+    capabilities.set(this.#key, this);
+    if (older === undefined) return;
+    void older.close();
+    const message =
+      `A new Capability ${this.name} has replaced the older one of this process. After a hot ` +
+      "reload that is right. Otherwise create it only once.";
+    warn({ code: "CAPABILITY_REPLACED", message });
+  }
+
   async #close(graceMs: number): Promise<void> {
+    const { capabilities } = this.#program;
+    if (capabilities.get(this.#key) === this) capabilities.delete(this.#key);
     await this.#worker.close(graceMs);
     await this.#hold.release();
   }
@@ -157,8 +198,10 @@ export class Capability<Req = unknown, Res = unknown> {
         `${toApplicationError(error).message}. Return a value that the contract can encode.`;
     }
     const message = `Item ${item.ticket} of the Capability ${this.name} is given up. ${problem}`;
-    this.#host.warn({ code: "ATTEMPT_FAILED", message });
-    throw new RejectError(code, problem);
+    this.#program.warn({ code: "ATTEMPT_FAILED", message });
+    const rejection = new RejectError(code, problem);
+    this.#program.testMode?.reportError(rejection);
+    throw rejection;
   }
 
   /** The item was validated when it was added, so this program is at fault. Others may read it. */
@@ -168,7 +211,8 @@ export class Capability<Req = unknown, Res = unknown> {
       `${this.#request.typeName} (${toApplicationError(cause).message}), because its generated code ` +
       "does not match the contract. Generate the code again from the .proto files of the " +
       "contract.";
-    if (!this.#hasWarnedOfMismatch) this.#host.warn({ code: "CONTRACT_MISMATCH", message, cause });
+    if (!this.#hasWarnedOfMismatch)
+      this.#program.warn({ code: "CONTRACT_MISMATCH", message, cause });
     this.#hasWarnedOfMismatch = true;
     return new RetryableError("CONTRACT_MISMATCH", message);
   }
@@ -183,7 +227,8 @@ export class Capability<Req = unknown, Res = unknown> {
     if (!isExpected && !attempt.isAborted) {
       const { ticket, attempt: number } = attempt.item;
       const message = `Attempt ${number} at item ${ticket} of the Capability ${this.name} failed.`;
-      this.#host.warn({ code: "ATTEMPT_FAILED", message, cause: thrown });
+      this.#program.warn({ code: "ATTEMPT_FAILED", message, cause: thrown });
+      this.#program.testMode?.reportError(thrown);
     }
     const delayMs = isExpected ? clampToUint32(thrown.delayMs) : undefined;
     const holdKeyMs = isExpected ? clampToUint32(thrown.holdKeyMs) : undefined;
@@ -196,6 +241,7 @@ function contextOf(attempt: Attempt): WorkContext {
   const {
     ticket,
     attempt: number,
+    isLastAttempt,
     holds,
     scheduledEpochMs,
     deadlineMs,
@@ -206,6 +252,7 @@ function contextOf(attempt: Attempt): WorkContext {
       return attempt.signal;
     },
     attempt: number,
+    isLastAttempt,
     holds,
     scheduledAt: scheduledEpochMs === undefined ? undefined : new Date(Number(scheduledEpochMs)),
     ticket,

@@ -51,6 +51,22 @@ const contractAdvice =
   "Pass the generated schemas, as in { request: MyMessageSchema, response: MyResponseSchema }, " +
   'or a name for JSON values, as in { json: "my-work" }.';
 
+/**
+ * Turns the arguments `(name, options)` into the options of a JSON contract.
+ * @throws {SdkError} `INVALID_OPTION` if there are two objects, of which one would be ignored.
+ */
+export function withJsonName<Options extends object, More extends object>(
+  call: string,
+  first: string | Options,
+  more: More | undefined,
+): Options | (Partial<More> & JsonContractOptions) {
+  const given: Partial<More> = more ?? {};
+  if (typeof first === "string" && typeof given === "object") return { ...given, json: first };
+  if (typeof first !== "string" && more === undefined) return first;
+  const message = `${call}: pass a name and an object with options, or all options in the first argument.`;
+  throw new SdkError("INVALID_OPTION", message);
+}
+
 /** @throws {SdkError} `INVALID_OPTION`. */
 export function resolveProgramContract<Req, Res>(
   options: ContractOptions<Req, Res> | undefined,
@@ -58,7 +74,7 @@ export function resolveProgramContract<Req, Res>(
   // JavaScript callers may pass nothing, or a Capability's function in place of the options.
   if (typeof options !== "object" || options === null) {
     const given = typeof options === "function" ? "a function" : String(options).slice(0, 80);
-    const message = `The first argument is ${given}, but must be the options. ${contractAdvice}`;
+    const message = `The first argument is ${given}, but must be a name or the options. ${contractAdvice}`;
     throw new SdkError("INVALID_OPTION", message);
   }
   const { json, request, response, name } = options;
@@ -85,7 +101,7 @@ function jsonContract<Req, Res>(json: string, name: string | undefined): Program
   if (!isJsonName(json)) {
     const { form, maxLength } = jsonNameForm;
     const shown = JSON.stringify(json).slice(0, 80);
-    const message = `json is ${shown}. Use ${form}, with at most ${maxLength} characters.`;
+    const message = `The name of the JSON contract is ${shown}. Use ${form}, with at most ${maxLength} characters.`;
     throw new SdkError("INVALID_OPTION", message);
   }
   const names = contractNames({ json });

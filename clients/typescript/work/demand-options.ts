@@ -6,6 +6,7 @@ import {
 } from "../../../resources/settings/index.ts";
 import type { ContractOptions } from "./contract-options.ts";
 import { SdkError } from "../sdk-error.ts";
+import type { SdkWarning } from "../warning.ts";
 
 /** Settings that a program may leave out. */
 export type Optional<T> = {
@@ -13,11 +14,27 @@ export type Optional<T> = {
 };
 
 /**
- * Options of a Demand. With a sidecar, the manifest sets everything except the contract and
- * `name`, so that you can change it without a new program. Without a sidecar each program has its
- * own queue, and limits and schedules hold for that.
+ * The settings of a queue inside a program that has no sidecar. With a sidecar they belong in the
+ * manifest, so that you can change them without a new program, and the SDK warns of any given here.
  */
-export type DemandOptions<Req, Res> = ContractOptions<Req, Res> & Optional<DemandSettings>;
+export type DemandSettingsOptions = Optional<DemandSettings>;
+
+/** Options of a Demand: its contract, its name and its settings. */
+export type DemandOptions<Req, Res> = ContractOptions<Req, Res> & DemandSettingsOptions;
+
+/** The warning for a program with a sidecar. Undefined if it has given no settings. */
+export function ignoredSettingsWarning(subject: string, options: object): SdkWarning | undefined {
+  const names = Object.entries(options)
+    .filter(([name, value]) => value !== undefined && !contractOptionNames.includes(name))
+    .map(([name]) => name);
+  if (names.length === 0) return undefined;
+  const message =
+    `The ${subject} ignores what its code says of ${names.join(", ")}, because with a sidecar the ` +
+    "manifest decides. Move that to the manifest's spec.";
+  return { code: "OPTION_IGNORED", message };
+}
+
+const contractOptionNames = ["json", "request", "response", "name"];
 
 /** Extracts and completes the settings. @throws {SdkError} `INVALID_OPTION`. */
 export function resolveDemandSettings<Req, Res>({

@@ -1,22 +1,32 @@
 /** The producer's API. It adds items and delivers their outcomes. */
+import { types } from "node:util";
+import type { Outcome as OutcomeMessage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
 import { RecentMap } from "../../../runtime/pure/collections/recent-map.ts";
 import type { MessageCodec, MessageInput } from "../../../sidecar/contract/message-codec.ts";
-import { WaitGroup } from "./wait-group.ts";
-import { resolveGraceMs, type CloseOptions } from "../close-options.ts";
-import { resolveProgramContract } from "./contract-options.ts";
-import { resolveDemandSettings, type DemandOptions } from "./demand-options.ts";
-import { type ItemStatus, itemStatusOf } from "./lookups.ts";
-import { checkFunction, checkOptions, type OptionTypes } from "../option-types.ts";
-import { decodeOutcome, type Outcome, refusedOutcome, type SystemError } from "./outcome.ts";
-import { Producer, type WorkItemOptions } from "./producer.ts";
-import { thisProgram, type BackendHold, type Host } from "../program.ts";
+import { type CloseOptions, resolveGraceMs } from "../close-options.ts";
+import { checkFunction, checkOptions } from "../option-types.ts";
+import { currentProgram, type Hold, type TestMode } from "../program.ts";
 import { SdkError } from "../sdk-error.ts";
-import { TicketEntry, type Ticket } from "./ticket.ts";
+import { addMany } from "./add-many.ts";
+import { captureContext } from "./async-context.ts";
+import { resolveProgramContract, withJsonName } from "./contract-options.ts";
+import {
+  type DemandOptions,
+  type DemandSettingsOptions,
+  ignoredSettingsWarning,
+  resolveDemandSettings,
+} from "./demand-options.ts";
+import { ItemError, type Refusal, resultOf } from "./item-error.ts";
+import { Handle, type ItemHandle, type ResultOptions } from "./item-handle.ts";
+import { itemOptionTypes, type WorkItemOptions } from "./item-options.ts";
+import { type ItemStatus, itemStatusOf, refuseTicket, wasCancelled } from "./lookups.ts";
+import { decodeOutcome, type Outcome, refusedOutcome } from "./outcome.ts";
+import { closedRefusal, type Producer, Submission } from "./producer.ts";
+import { IssuedTicket, type Ticket } from "./ticket.ts";
 import { startSpan } from "./tracing.ts";
+import { WaitGroup } from "./wait-group.ts";
 import type { DemandSpec } from "./work-backend.ts";
-import { errorMessage } from "../../../runtime/error-message.ts";
-
-export type { WorkItemOptions } from "./producer.ts";
 
 /** The context that a handler gets besides the request and the outcome. */
 export interface HandlerContext {
@@ -31,166 +41,216 @@ export type OutcomeHandler<Req, Res> = (
   context: HandlerContext,
 ) => void | Promise<void>;
 
-/** Warn if a program has added items but not called `announce` within this time. */
-const announceReminderMs = 2_000;
-
 /** The extra time for the handlers of items that `close` ends after its grace period. */
 const handlerGraceMs = 1_000;
 
 /** For how many items with an idempotency key the handled run is remembered. */
 const maxHandledKeyed = 10_000;
 
-const itemOptionTypes: OptionTypes<WorkItemOptions> = {
-  idempotencyKey: "string",
-  orderingKey: "string",
-  fairnessKey: "string",
-  uniqueKey: "string",
-  priority: "number",
-  delayMs: "number",
-  runAt: "unchecked",
-  deadlineMs: "number",
-  traceparent: "string",
-};
+type Ended = OutcomeMessage | Refusal;
 
-const closedError: SystemError = {
-  code: "DEMAND_CLOSED",
-  message: "The program closed the Demand before the outcome arrived.",
-};
-
-/** Asks for work: its items wait in a queue until a worker takes them. */
+/**
+ * A queue, as a producer sees it: its items wait until a worker takes them. A Demand connects at
+ * its first use, and keeps the process alive only while the program waits for it.
+ * @example
+ * const mails = new Demand<Mail>("mails");
+ * await mails.add({ to: "ann@example.com" });
+ */
 export class Demand<Req = unknown, Res = unknown> {
   /** The name, as in manifests and in `spillway status`. */
   readonly name: string;
-  /**
-   * Resolves when the queue accepts items. If a sidecar or a manifest is missing, it waits. It
-   * rejects with an SdkError only if the Demand is closed before.
-   */
-  readonly announced: Promise<void>;
-  readonly #announced = Promise.withResolvers<void>();
   readonly #request: MessageCodec<Req>;
   readonly #response: MessageCodec<Res>;
   readonly #spec: DemandSpec;
-  readonly #host: Host;
-  readonly #producer: Producer<TicketEntry<Req, Res>>;
+  readonly #program = currentProgram();
+  readonly #ignoredSettings: ReturnType<typeof ignoredSettingsWarning>;
+  /** Counts what `close` waits for: responses, wanted outcomes, and calls of the handler. */
+  readonly #inFlight = new WaitGroup();
+  /** Each id has one watch, however often a wait for it is given up. */
+  readonly #watches = new Map<string, Set<(ended: Ended) => void>>();
+  readonly #ended = Promise.withResolvers<Refusal>();
   /** The last run that the handler has seen, by ticket. */
   readonly #handledRuns = new RecentMap<string, number>(maxHandledKeyed);
-  readonly #inFlight = new WaitGroup();
-  /** Notices the tickets that the program has dropped without having read `outcome`. */
-  readonly #dropped = new FinalizationRegistry<number>((number) => {
-    this.#producer.forget(number, ({ isAwaited }) => !isAwaited);
-  });
   #handler: OutcomeHandler<Req, Res> | undefined;
-  #hold: BackendHold | undefined;
-  #accepting = true;
+  #hold: Hold<Producer> | undefined;
+  #announced: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
-  #reminder: NodeJS.Timeout | undefined;
 
   /**
-   * @param host the program that the Demand belongs to. Tests pass their own.
+   * @param name the name of the Demand and of its contract, `{ json: NAME }`.
+   * @param settings only for a program without a sidecar. With one, the manifest has them.
    * @throws {SdkError} `INVALID_OPTION`, with the option, its value and its limit.
    */
-  constructor(options: DemandOptions<Req, Res>, host: Host = thisProgram) {
+  constructor(name: string, settings?: DemandSettingsOptions);
+  /** This form takes protobuf messages, or a name that differs from that of the contract. */
+  constructor(options: DemandOptions<Req, Res>);
+  constructor(first: string | DemandOptions<Req, Res>, second?: DemandSettingsOptions) {
+    const options = withJsonName("new Demand", first, second);
     const contract = resolveProgramContract(options);
     this.#request = contract.request;
     this.#response = contract.response;
     this.name = contract.name;
-    this.#spec = {
-      name: this.name,
-      contract: contract.spec,
-      settings: resolveDemandSettings(options),
-    };
-    this.#host = host;
-    this.#producer = new Producer(this.#spec, {
-      onOpened: this.#announced.resolve,
-      onAccepted: (entry, ticket) => this.#accept(entry, ticket),
-      onForgottenEnded: () => this.#inFlight.done(),
-      onOutcome: (entry, outcome) => {
-        this.#settle(entry, decodeOutcome(this.#response, outcome), outcome.ticket);
-      },
-      onRefused: (entry, refusal, ticket) => this.#settle(entry, refusedOutcome(refusal), ticket),
-      onFailed: ({ message }) => this.#announced.reject(new SdkError("NODE_FAILED", message)),
-    });
-    this.announced = this.#announced.promise;
-    this.announced.catch(() => undefined);
+    const settings = resolveDemandSettings(options);
+    this.#spec = { name: this.name, contract: contract.spec, settings };
+    this.#ignoredSettings = ignoredSettingsWarning(`Demand ${this.name}`, options);
+    // The queue of a manifest exists before its first add, and so do its schedules.
+    if (this.#program.testMode !== undefined) this.announce();
   }
 
-  /** Sets one handler for all outcomes. Call it before you add the first item. */
+  /**
+   * Adds an item, and resolves when the queue has it, as durably as its Demand asks. Items are
+   * added in the order of the calls.
+   * @param request any value that `JSON.stringify` takes. In a protobuf contract, a message or a
+   *   plain object with its fields.
+   * @throws {ItemError} for example `QUEUE_FULL` or `INVALID_PAYLOAD`, or `SIDECAR_UNREACHABLE`
+   *   after 60 s without a sidecar.
+   * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
+   */
+  async add(request: MessageInput<Req>, options: WorkItemOptions = {}): Promise<ItemHandle<Res>> {
+    return new Handle(ticketOf(await this.#add("add", request, options).accepted), this);
+  }
+
+  /**
+   * Adds an item and waits for its result. It is faster than `add` and then `result`.
+   * @throws {ItemError} what `add` and `result` throw.
+   */
+  async addAndWait(
+    request: MessageInput<Req>,
+    { signal, ...options }: WorkItemOptions & ResultOptions = {},
+  ): Promise<Res> {
+    signal?.throwIfAborted();
+    const outcome = this.#outcomeOf(this.#add("addAndWait", request, options));
+    return this.#resultOf(await this.#wait((resolve) => void outcome.then(resolve), signal));
+  }
+
+  /**
+   * Adds an item for each request, in order, and returns their handles. It reads the requests only
+   * as fast as the queue accepts them. It is not a transaction: at the first refusal it stops
+   * reading. To wait while the queue is full, give the Demand `queue.overflow: Wait`.
+   * @param options for every item, or a function that returns those of one.
+   * @throws {AddManyError} which says what was added, what was refused and what is unknown.
+   * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
+   */
+  async addMany(
+    requests: Iterable<MessageInput<Req>> | AsyncIterable<MessageInput<Req>>,
+    options:
+      | WorkItemOptions
+      | ((request: MessageInput<Req>, index: number) => WorkItemOptions) = {},
+  ): Promise<ItemHandle<Res>[]> {
+    checkManyArguments(requests, options);
+    this.announce();
+    const optionsOf = typeof options === "function" ? options : () => options;
+    return addMany(
+      requests,
+      (request, index) => this.#add("addMany", request, optionsOf(request, index)),
+      (id) => new Handle(id, this),
+    );
+  }
+
+  /**
+   * Waits for the result of an item, whichever pod has added it. That works while the item is
+   * unfinished, and then for as long as its outcome is retained. By default, failed attempts are
+   * retried for about two hours.
+   * @throws {WorkerError} if the worker has rejected the item, or its last attempt has failed.
+   * @throws {ItemError} for example `CANCELLED`, `DEADLINE_EXCEEDED`, `UNKNOWN_TICKET` or
+   *   `OUTCOME_DROPPED`.
+   */
+  async result(id: string, options: ResultOptions = {}): Promise<Res> {
+    checkOptions("result", options, { signal: "unchecked" });
+    options.signal?.throwIfAborted();
+    return this.#resultOf(await this.#wait((resolve) => this.#watch(id, resolve), options.signal));
+  }
+
+  /**
+   * Cancels an item, whichever pod has added it. If it runs, its worker's `signal` aborts.
+   * @returns false if the item had already ended in another way.
+   * @throws {ItemError} for example `UNKNOWN_TICKET` or `QUEUE_AWAY`.
+   */
+  async cancel(id: string): Promise<boolean> {
+    return wasCancelled(await this.#lookUp(id, true));
+  }
+
+  /**
+   * Reads an item, whichever pod has added it. It does not wait for the outcome.
+   * @returns undefined if the id is unknown, or the item's outcome is no longer retained.
+   * @throws {ItemError} for example `QUEUE_AWAY`.
+   */
+  async lookup(id: string): Promise<ItemStatus<Res> | undefined> {
+    return itemStatusOf(this.#response, await this.#lookUp(id, false));
+  }
+
+  /**
+   * Adds an item like `add`, but returns a ticket at once.
+   * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
+   */
+  addWorkItem(request: MessageInput<Req>, options: WorkItemOptions = {}): Ticket<Res> {
+    const add = this.#add("addWorkItem", request, options);
+    let isRead = this.#handler !== undefined;
+    const read = <T>(promise: Promise<T>): Promise<T> => {
+      isRead = true;
+      return promise;
+    };
+    void add.accepted.then((ticket) => {
+      if (typeof ticket !== "string" && !isRead)
+        this.#program.unreadRefusals.add(this.name, ticket);
+    });
+    return new IssuedTicket({
+      id: () => read(add.accepted.then(ticketOf)),
+      outcome: async () => {
+        const outcome = read(this.#outcomeOf(add));
+        return this.#decode(await this.#wait((resolve) => void outcome.then(resolve)));
+      },
+      cancel: () => {
+        void this.#track(read(this.#outcomeOf(add)));
+        this.#hold?.value.cancel(add);
+      },
+    });
+  }
+
+  /** Sets one handler for the outcomes of all later adds. `close` then waits for all of them. */
   handler(handler: OutcomeHandler<Req, Res>): this {
     checkFunction("The handler", handler);
-    this.#handler = handler;
+    const inContext = captureContext();
+    const title = `the handler of the Demand ${this.name}`;
+    this.#handler = (...given) =>
+      inContext(() => {
+        const call = async () => handler(...given);
+        return this.#program.testMode?.run(title, call) ?? call();
+      });
     return this;
   }
 
   /**
-   * Starts sending items to workers. You may call it more than once.
+   * Connects now, and not at the first use. You may call it more than once.
    * @throws {SdkError} `NOT_CONFIGURED`.
    */
   announce(): void {
-    if (this.#hold !== undefined || !this.#accepting) {
-      return;
-    }
-    clearTimeout(this.#reminder);
-    this.#hold = this.#host.acquire();
-    this.#producer.connect(this.#hold.backend.openDemand(this.#spec), this.#host.warn);
+    if (this.#hold !== undefined || this.#closed !== undefined) return;
+    const program = this.#program;
+    this.#hold = program.holdProducer(this.#spec);
+    this.#inFlight.keepsProcessAlive = program.testMode === undefined;
+    if (this.#ignoredSettings && !program.config.isEmbedded) program.warn(this.#ignoredSettings);
   }
 
   /**
-   * Adds an item. It waits until `announce` was called. Items with the same `orderingKey` are sent
-   * in the order of the calls.
-   * @param request a message, or a plain object with its fields. In a JSON contract, any value that
-   *   `JSON.stringify` takes.
-   * @returns a ticket, at once. If the item is refused, its outcome has the kind `system`.
-   * @throws {SdkError} `INVALID_OPTION` for an option that is unknown or has the wrong type.
+   * Connects, and resolves when the queue accepts items. If a sidecar or a manifest is missing, it
+   * waits. It rejects with an SdkError if the Demand is closed before, or cannot start.
    */
-  addWorkItem(request: MessageInput<Req>, options: WorkItemOptions = {}): Ticket<Res> {
-    checkOptions("addWorkItem", options, itemOptionTypes);
-    if (this.#hold === undefined) this.#scheduleAnnounceReminder();
-    const isKeyed = options.idempotencyKey !== undefined;
-    const message = this.#request.create(request);
-    const entry = new TicketEntry<Req, Res>(message, isKeyed);
-    const issued = entry.issue(() => this.#producer.cancel(entry.number));
-    this.#inFlight.add();
-    const span = startSpan("send", this.name, options.traceparent);
-    if (span !== undefined) {
-      issued.id.then(
-        (ticket) => span.end(ticket, undefined),
-        (error: unknown) =>
-          span.end(undefined, error instanceof SdkError ? error.refusal?.code : "INTERNAL"),
-      );
-    }
-    const traced = span === undefined ? options : { ...options, traceparent: span.traceparent };
-    const added: number | SystemError = this.#add(entry, message, traced);
-    if (typeof added !== "number") {
-      // Deferred, or the handler would run before the caller has the ticket.
-      queueMicrotask(() => this.#settle(entry, refusedOutcome(added), undefined));
-      return issued;
-    }
-    entry.number = added;
-    const { testMode } = this.#host;
-    if (testMode === undefined) return issued;
-    const sent = this.#request.fromBinary(this.#request.toBinary(message));
-    return testMode.observe(issued, { demand: this.name, request: sent, options: { ...options } });
+  get announced(): Promise<void> {
+    if (this.#announced !== undefined) return this.#announced;
+    this.#announced = this.#awaitOpening();
+    this.#announced.catch(() => undefined);
+    return this.#announced;
   }
 
   /**
-   * Looks up an item of this Demand by its ticket, whichever pod has added it. It does not wait for
-   * the outcome. It calls `announce`.
-   * @returns undefined if the ticket is unknown, or its outcome is no longer retained.
-   * @throws {SdkError} `LOOKUP_FAILED`, whose `refusal` has a code such as `QUEUE_AWAY`.
-   */
-  async lookup(ticket: string): Promise<ItemStatus<Res> | undefined> {
-    this.announce();
-    return itemStatusOf(this.#response, await this.#producer.lookups.lookup(ticket));
-  }
-
-  /**
-   * Takes no more items and waits for the outcomes of the current ones. With a sidecar, unfinished
-   * items continue there, but their tickets end with `DEMAND_CLOSED`.
+   * Takes no more items, and waits for the adds without a response and for the outcomes that the
+   * program awaits. Other items continue in the sidecar. Without a sidecar the queue ends here, so
+   * it waits for all its items. What is left after `graceMs` fails with `DEMAND_CLOSED`.
    * @throws {SdkError} `INVALID_OPTION`.
    */
   close(options: CloseOptions = {}): Promise<void> {
     const graceMs = resolveGraceMs(options);
-    this.#accepting = false;
     this.#closed ??= this.#close(graceMs);
     return this.#closed;
   }
@@ -200,75 +260,187 @@ export class Demand<Req = unknown, Res = unknown> {
     return this.close();
   }
 
-  /** The timer also keeps an otherwise idle program alive, so that it does not exit silently. */
-  #scheduleAnnounceReminder(): void {
-    if (!this.#accepting) return;
-    this.#reminder ??= setTimeout(() => {
-      const message = `The Demand ${this.name} has items, but sends them to nobody yet. Call its announce().`;
-      this.#host.warn({ code: "NOT_ANNOUNCED", message });
-    }, announceReminderMs);
-  }
-
   async #close(graceMs: number): Promise<void> {
-    clearTimeout(this.#reminder);
-    if (this.#hold !== undefined) await this.#inFlight.wait(graceMs, this.#host.testMode);
-    this.#announced.reject(new SdkError("CLOSED", closedError.message));
-    await this.#producer.close(closedError);
-    // Wait for the handlers of the items that were just settled.
+    await this.#inFlight.wait(graceMs, this.#program.testMode);
+    const hold = this.#hold;
+    this.#hold = undefined;
+    this.#ended.resolve(closedRefusal);
+    await hold?.value.abandon(this);
+    // The handlers of the items that were just ended still run.
     await this.#inFlight.wait(handlerGraceMs);
-    await this.#hold?.release();
+    this.#program.unreadRefusals.flush();
+    await hold?.release();
   }
 
-  /** @returns the number of the add, or why it is refused. */
-  #add(entry: TicketEntry<Req, Res>, request: Req, options: WorkItemOptions): number | SystemError {
-    if (!this.#accepting) return closedError;
+  async #awaitOpening(): Promise<void> {
+    this.announce();
+    // `close` does not wait for this, so it has a group of its own.
+    const opening = new WaitGroup();
+    opening.keepsProcessAlive = this.#inFlight.keepsProcessAlive;
+    opening.add();
+    const ended = this.#ended.promise;
+    const failure = await Promise.race([this.#hold?.value.opened ?? ended, ended]);
+    opening.done();
+    if (failure === undefined) return;
+    throw new SdkError(failure === closedRefusal ? "CLOSED" : "NODE_FAILED", failure.message);
+  }
+
+  #add(call: string, request: MessageInput<Req>, given: WorkItemOptions): Submission {
+    checkOptions(call, given, itemOptionTypes);
+    this.announce();
+    const span = startSpan("send", this.name, given.traceparent);
+    // The caller may change its options and its Date before the add is sent.
+    const options = {
+      ...given,
+      ...(types.isDate(given.runAt) && { runAt: new Date(given.runAt) }),
+    };
+    const message = this.#request.create(request);
+    const add = this.#submit(
+      message,
+      span ? { ...options, traceparent: span.traceparent } : options,
+    );
+    const { testMode, config } = this.#program;
+    if (testMode !== undefined) void this.#track(this.#observe(add, options, testMode));
+    this.#inFlight.add();
+    void add.accepted.then((ticket) => {
+      if (typeof ticket === "string") span?.end(ticket, undefined);
+      else span?.end(undefined, ticket.code);
+      this.#inFlight.done();
+    });
+    if (this.#handler !== undefined) void this.#track(this.#handle(add, message));
+    // A queue in this process would end with it.
+    else if (config.isEmbedded) void this.#track(this.#outcomeOf(add));
+    return add;
+  }
+
+  /** The test holds the queue until the item has ended, because a sidecar's outlives `close`. */
+  async #observe(add: Submission, options: WorkItemOptions, testMode: TestMode): Promise<void> {
+    const bytes = add.request;
+    const ticket = await add.accepted;
+    if (typeof ticket !== "string") return;
+    const { value: producer, release } = this.#program.holdProducer(this.#spec);
+    const outcome = producer.watch(testMode, ticket).then((ended) => this.#decode(ended));
+    const request = this.#request.fromBinary(bytes);
+    testMode.observe({ demand: this.name, ticket, request, options }, outcome);
+    void outcome.then(release);
+  }
+
+  #submit(message: Req, options: WorkItemOptions): Submission {
+    const producer = this.#closed === undefined ? this.#hold?.value : undefined;
+    if (producer === undefined) return new Submission(this).refuse(closedRefusal);
     let bytes: Uint8Array;
     try {
-      bytes = this.#request.toBinary(request);
+      bytes = this.#request.toBinary(message);
     } catch (error) {
       const message = `The item is not a valid ${this.#request.typeName}: ${errorMessage(error)}.`;
-      return { code: "INVALID_PAYLOAD", message };
+      return new Submission(this).refuse({ code: "INVALID_PAYLOAD", message });
     }
-    return this.#producer.add(entry, bytes, { ...options });
+    return producer.add(new Submission(this, bytes, options));
   }
 
-  #accept(entry: TicketEntry<Req, Res>, ticket: string): void {
-    const { cancel } = entry;
-    entry.cancel = undefined;
-    entry.accept(ticket);
-    if (this.#handler !== undefined) return;
-    entry.forHandler = undefined;
-    if (cancel !== undefined && !entry.isAwaited) this.#dropped.register(cancel, entry.number);
+  #outcomeOf(add: Submission): Promise<Ended> {
+    const outcome = this.#hold?.value.outcomeOf(add) ?? add.ended?.promise;
+    return outcome ?? Promise.resolve(add.refusal ?? closedRefusal);
   }
 
-  #settle(entry: TicketEntry<Req, Res>, outcome: Outcome<Res>, ticket: string | undefined): void {
-    entry.settle(outcome);
-    const { forHandler } = entry;
-    if (!this.#handler || !forHandler || this.#wasHandled(entry, outcome, ticket)) {
-      this.#inFlight.done();
-    } else void this.#callHandler(forHandler.request, outcome, ticket);
+  #watch(id: string, listener: (ended: Ended) => void): (() => void) | void {
+    this.announce();
+    const producer = this.#hold?.value;
+    const refusal = refuseTicket(id);
+    if (producer === undefined || refusal !== undefined) return listener(refusal ?? closedRefusal);
+    const listeners = this.#watches.get(id) ?? new Set();
+    if (!this.#watches.has(id)) {
+      this.#watches.set(id, listeners);
+      void producer.watch(this, id).then((ended) => {
+        this.#watches.delete(id);
+        for (const it of listeners) it(ended);
+      });
+    }
+    listeners.add(listener);
+    return () => listeners.delete(listener);
   }
 
-  /** Two calls with one idempotency key are one item, and the handler sees each run of it once. */
-  #wasHandled(
-    entry: TicketEntry<Req, Res>,
-    { run }: Outcome<Res>,
-    ticket: string | undefined,
-  ): boolean {
-    if (!entry.isKeyed || ticket === undefined) return false;
-    const handledRun = this.#handledRuns.get(ticket) ?? -1;
-    this.#handledRuns.set(ticket, Math.max(run, handledRun));
-    return run <= handledRun;
+  /** @param listen may return a function that stops listening. */
+  #wait(
+    listen: (resolve: (ended: Ended) => void) => (() => void) | void,
+    signal?: AbortSignal,
+  ): Promise<Ended> {
+    const { promise: ended, resolve, reject } = Promise.withResolvers<Ended>();
+    const onAbort = (): void => {
+      stop?.();
+      reject(signal?.reason);
+    };
+    signal?.addEventListener("abort", onAbort, { once: true });
+    const stop = listen((it) => {
+      signal?.removeEventListener("abort", onAbort);
+      resolve(it);
+    });
+    return this.#track(this.#program.testMode?.awaitOutcome(ended) ?? ended);
   }
 
-  async #callHandler(item: Req, outcome: Outcome<Res>, ticket: string | undefined): Promise<void> {
+  /** Makes `close` and the process wait for a promise. */
+  #track<T>(promise: Promise<T>): Promise<T> {
+    this.#inFlight.add();
+    const done = (): void => this.#inFlight.done();
+    promise.then(done, done);
+    return promise;
+  }
+
+  #lookUp(id: string, cancel: boolean): ReturnType<Producer["lookups"]["lookup"]> {
+    this.announce();
+    if (this.#hold === undefined) throw new ItemError(closedRefusal);
+    const response = this.#hold.value.lookups.lookup(id, cancel);
+    return cancel ? this.#track(response) : response;
+  }
+
+  #decode(ended: Ended): Outcome<Res> {
+    return "kind" in ended ? decodeOutcome(this.#response, ended) : refusedOutcome(ended);
+  }
+
+  #resultOf(ended: Ended): Res {
+    if ("kind" in ended) return resultOf(decodeOutcome(this.#response, ended));
+    throw new ItemError(ended);
+  }
+
+  async #handle(add: Submission, request: Req): Promise<void> {
+    const outcome = this.#decode(await this.#outcomeOf(add));
+    const { ticket, options } = add;
+    if (options.idempotencyKey !== undefined && ticket !== undefined) {
+      // Two adds with one idempotency key are one item, and the handler sees each run of it once.
+      if (outcome.run <= (this.#handledRuns.get(ticket) ?? -1)) return;
+      this.#handledRuns.set(ticket, outcome.run);
+    }
     try {
-      const call = async () => this.#handler?.(item, outcome, { ticket });
-      await (this.#host.testMode?.run(`the handler of the Demand ${this.name}`, call) ?? call());
+      await this.#handler?.(request, outcome, { ticket });
     } catch (error) {
       const message = `The handler of the Demand ${this.name} threw an error for item ${ticket ?? "(refused)"}.`;
-      this.#host.warn({ code: "HANDLER_FAILED", message, cause: error });
+      this.#program.warn({ code: "HANDLER_FAILED", message, cause: error });
+      this.#program.testMode?.reportError(error);
     }
-    this.#inFlight.done();
   }
+}
+
+function ticketOf(response: string | Refusal): string {
+  if (typeof response === "string") return response;
+  throw new ItemError(response);
+}
+
+/** @throws {SdkError} `INVALID_OPTION`. */
+function checkManyArguments(requests: unknown, options: WorkItemOptions | object): void {
+  const isIterable =
+    typeof requests === "object" &&
+    requests !== null &&
+    (Symbol.iterator in requests || Symbol.asyncIterator in requests);
+  if (!isIterable) {
+    const message = `addMany: the requests have the type ${typeof requests}. Pass an array, or another iterable.`;
+    throw new SdkError("INVALID_OPTION", message);
+  }
+  if (typeof options === "function") return;
+  checkOptions("addMany", options, itemOptionTypes);
+  const shared = ["idempotencyKey", "uniqueKey"].find(
+    (it) => Reflect.get(options, it) !== undefined,
+  );
+  if (shared === undefined) return;
+  const message = `addMany: one ${shared} would merge all items. Pass a function that returns the options of each.`;
+  throw new SdkError("INVALID_OPTION", message);
 }

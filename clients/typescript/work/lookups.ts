@@ -1,9 +1,9 @@
-/** The lookups of a producer. They only read, so they are sent again on the next stream. */
+/** The lookups of a producer. They only read or cancel, so they are sent again on the next stream. */
 import type { LookedUp, Lookup } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { MessageCodec } from "../../../sidecar/contract/message-codec.ts";
 import { apiLimits } from "../../../sidecar/http/limits.ts";
 import { type ItemState, itemStates } from "../../../sidecar/work/core/item.ts";
-import { SdkError } from "../sdk-error.ts";
+import { ItemError } from "./item-error.ts";
 import { decodeOutcome, type Outcome, type SystemError } from "./outcome.ts";
 
 /** An item at the moment of its lookup. */
@@ -32,6 +32,7 @@ type Response = LookedUp["kind"];
 
 interface Pending {
   readonly ticket: string;
+  readonly cancel: boolean;
   readonly end: (response: Response) => void;
 }
 
@@ -45,13 +46,10 @@ export class Lookups {
   #isClosed = false;
   #lastNumber = 0n;
 
-  /** Never rejects. */
-  lookup(ticket: string): Promise<Response> {
-    if (this.#refusal !== undefined) return Promise.resolve(refused(this.#refusal));
-    // Tickets come from visitors, and an oversized message would end the stream for all its items.
-    if (typeof ticket !== "string" || ticket.length > apiLimits.tokenLength) {
-      return Promise.resolve(refused({ code: "UNKNOWN_TICKET", message: "" }));
-    }
+  /** Never rejects. @param cancel cancels the item first. */
+  lookup(ticket: string, cancel: boolean): Promise<Response> {
+    const refusal = this.#refusal ?? refuseTicket(ticket);
+    if (refusal !== undefined) return Promise.resolve(refused(refusal));
     return new Promise((resolve) => {
       const timer = setTimeout(() => end(refused(unreachable)), timeoutMs);
       const end = (response: Response): void => {
@@ -59,7 +57,7 @@ export class Lookups {
         this.#unsent.delete(pending);
         resolve(response);
       };
-      const pending = { ticket, end };
+      const pending = { ticket, cancel, end };
       this.#unsent.add(pending);
       this.#flush();
     });
@@ -93,20 +91,31 @@ export class Lookups {
   #flush(): void {
     for (const pending of this.#unsent) {
       if (this.#send === undefined || this.#sent.size >= apiLimits.pendingLookups) return;
+      const { ticket, cancel } = pending;
       const number = ++this.#lastNumber;
       this.#unsent.delete(pending);
       this.#sent.set(number, pending);
-      this.#send({
-        $typeName: "spillway.app.v1.Lookup",
-        number,
-        ticket: pending.ticket,
-        cancel: false,
-      });
+      this.#send({ $typeName: "spillway.app.v1.Lookup", number, ticket, cancel });
     }
   }
 }
 
-/** @throws {SdkError} `LOOKUP_FAILED`. */
+/** Tickets come from visitors, and an oversized message would end the stream for all its items. */
+export function refuseTicket(ticket: unknown): SystemError | undefined {
+  const isValid = typeof ticket === "string" && ticket.length <= apiLimits.tokenLength;
+  if (isValid && ticket.isWellFormed()) return undefined;
+  return { code: "UNKNOWN_TICKET", message: "This is not the id of an item." };
+}
+
+/** @throws {ItemError} if the queue has not said what became of the item. */
+export function wasCancelled(response: Response): boolean {
+  if (response.case === "item") return true;
+  const error = errorOf(response);
+  if (error.code === "ALREADY_ENDED" || error.code === "OUTCOME_DROPPED") return false;
+  throw error;
+}
+
+/** @throws {ItemError} if the queue cannot be asked. */
 export function itemStatusOf<Res>(
   codec: MessageCodec<Res>,
   response: Response,
@@ -117,9 +126,15 @@ export function itemStatusOf<Res>(
     const decoded = outcome && decodeOutcome(codec, outcome);
     return { state, attempts, failedAttempts, progress, outcome: decoded };
   }
-  const { code = "INTERNAL", message = "" } = response.value ?? {};
-  if (code === "UNKNOWN_TICKET" || code === "OUTCOME_DROPPED") return undefined;
-  throw new SdkError("LOOKUP_FAILED", message, { refusal: { code, message } });
+  const error = errorOf(response);
+  if (error.code === "UNKNOWN_TICKET" || error.code === "OUTCOME_DROPPED") return undefined;
+  throw error;
+}
+
+function errorOf({ value }: Exclude<Response, { case: "item" }>): ItemError {
+  return new ItemError(
+    value ?? { code: "INTERNAL", message: "The response is of an unknown kind." },
+  );
 }
 
 function refused(refusal: SystemError): Response {

@@ -38,8 +38,8 @@ export type Outcome<Res> = {
 );
 
 /** The outcome of an item that never entered a queue, or that the SDK no longer watches. */
-export function refusedOutcome(system: SystemError): Outcome<never> {
-  return { run: 0, kind: "system", system };
+export function refusedOutcome({ code, message }: SystemError): Outcome<never> {
+  return { run: 0, kind: "system", system: { code, message } };
 }
 
 /** Decodes an outcome. A result that this program's contract cannot read is `INVALID_RESULT`. */

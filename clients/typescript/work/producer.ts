@@ -5,22 +5,20 @@
  * whether the queue has it. Dropping the add could lose the item, and simply sending it again could
  * create a duplicate.
  *
- * **States.** An add waits in the *backlog* until the window has space, is *pending* until the
- * sidecar responds, and is then *accepted* until its outcome arrives. When a stream ends,
- * `Reconnector` opens another, and all adds return to the backlog. An accepted add is then watched
- * by its ticket. A pending add is sent again, marked as a repeat.
+ * **States.** An add waits in the *backlog* until the window has space, and is *pending* until the
+ * sidecar responds. Then it is forgotten, here and in the sidecars, unless the program wants its
+ * outcome: such an item is *watched* until that arrives. An outcome that is wanted later, or that
+ * of another program's item, is requested with a `watch`. When a stream ends, `Reconnector` opens
+ * another. Each watched item then gets a `watch`, and each pending add is sent again as a repeat.
  *
  * **Deduplication.** A producer has one random id for all its streams, and numbers its adds. The
  * queue stores a receipt for each (id, number), and responds to a repeat with the first ticket
  * (work/items/receipts.ts). `confirmedThrough` tells it which receipts it may drop. Adds are sent
  * in the order of their numbers, which also preserves the order within an ordering key.
  *
- * **Dropped tickets.** An accepted add whose outcome nobody can read any more is forgotten. Only
- * their number is counted, so that `close` still waits for them. They are not watched again.
- *
  * **Failures.**
- * - No stream for 60 s: adds without a ticket fail with `SIDECAR_UNREACHABLE`. If one was sent, the
- *   message says that it may have been added. Accepted adds wait without a limit.
+ * - No stream for 60 s: what no sidecar has accepted fails with `SIDECAR_UNREACHABLE`. An add that
+ *   was sent is marked `mayBeAdded`. Accepted items wait without a limit.
  * - The sidecar refuses the stream: new and unsent adds fail at once. Pending adds wait for the 60
  *   s.
  * - The queue has lost an accepted item: the watch reports that, and the SDK does not add it again.
@@ -28,217 +26,251 @@
  *   items again (worker.ts). So an item is added at most once, but may be attempted more than once.
  */
 import { randomUUID } from "node:crypto";
-import { types } from "node:util";
 import type {
+  AddRefused,
   Outcome,
   ProduceCommand,
   ProduceEvent,
   ProducerOpened,
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import { validateKey } from "../../../runtime/pure/item-key.ts";
-import type { AddOptions } from "../../../sidecar/work/service/work-service.ts";
 import { type ClientStreamEnd, type Endpoint, Reconnector } from "../client-stream.ts";
-import { Lookups } from "./lookups.ts";
-import type { SystemError } from "./outcome.ts";
 import type { WarningListener } from "../warning.ts";
-import { contractMessage, type DemandSpec, validatePayloadSize } from "./work-backend.ts";
-
-/** Options of an item. All durations are in ms from now. */
-export interface WorkItemOptions
-  extends Omit<AddOptions, "submitter" | "origin" | "runAtEpochMs" | "withoutOutcome"> {
-  /** Instead of `delayMs`: when the item starts, within 366 days. A past time means at once. */
-  readonly runAt?: Date;
-}
-
-/** Receives the progress of each add. `Item` is the caller's own state for it. */
-export interface ProducerListener<Item> {
-  onOpened(): void;
-  onAccepted(item: Item, ticket: string): void;
-  onOutcome(item: Item, outcome: Outcome): void;
-  /** The add has ended without an outcome. It has a ticket only if the producer was closed. */
-  onRefused(item: Item, refusal: SystemError, ticket: string | undefined): void;
-  /** A forgotten add has its outcome, or its stream has ended. */
-  onForgottenEnded(): void;
-  /** No stream will ever open. */
-  onFailed(error: SystemError): void;
-}
-
-interface Add<Item> {
-  readonly number: number;
-  readonly item: Item;
-  readonly options: WorkItemOptions;
-  readonly addedAtMs: number;
-  /** Dropped when the add is accepted. */
-  request: Uint8Array;
-  ticket: string | undefined;
-  wasSent: boolean;
-  isCancelled: boolean;
-  /** Whether the current stream has accepted it, and so will send its outcome. */
-  isWatched: boolean;
-  isDropped: boolean;
-}
+import type { Refusal } from "./item-error.ts";
+import { validateAdd, type WorkItemOptions } from "./item-options.ts";
+import { Lookups } from "./lookups.ts";
+import { contractMessage, type DemandSpec } from "./work-backend.ts";
 
 /** An add fails after this long without a stream. The queue retains its receipt for 10 minutes. */
 const unreachableTimeoutMs = 60_000;
 
-const maxUint32 = 2 ** 32 - 1;
+/** The limits of the adds without a response. They only protect this process's heap. */
+const maxUnaccepted = { count: 500_000, bytes: 1024 * 1024 * 1024 } as const;
+
+/** The queue looks for a repeat's receipt before it refuses with one of these. */
+const certainCodes: ReadonlySet<string> = new Set([
+  "QUEUE_FULL",
+  "STORAGE_FULL",
+  "IDEMPOTENCY_CONFLICT",
+  "PAYLOAD_TOO_LARGE",
+  "INVALID_ARGUMENT",
+]);
+
+/** Ends what a closed Demand has left. */
+export const closedRefusal: Refusal = {
+  code: "DEMAND_CLOSED",
+  message: "The program has closed the Demand.",
+};
+
 const noBytes = new Uint8Array(0);
 
-/** The adds of one Demand object, across all its streams. */
-export class Producer<Item> {
-  readonly lookups = new Lookups();
-  readonly #spec: DemandSpec;
-  readonly #listener: ProducerListener<Item>;
-  /** Every add that has not ended, in the order of the numbers. */
-  readonly #adds = new Map<number, Add<Item>>();
-  #backlog: Add<Item>[] = [];
-  #backlogStart = 0;
-  /** The adds without a ticket. */
-  readonly #unaccepted = { count: 0, bytes: 0 };
-  /** The unused part of the window. `commands` is 0 while no stream is open. */
-  readonly #credit = { commands: 0, bytes: 0, windowBytes: 0 };
-  #reconnector: Reconnector<ProduceCommand, ProduceEvent> | undefined;
-  #lastNumber = 0;
-  #confirmedThrough = 0;
-  /** The forgotten adds whose outcome the current stream has yet to send. */
-  #forgotten = 0;
-  #lostAtMs = 0;
-  /** Why the last stream was refused, until one opens. */
-  #refusal: SystemError | undefined;
+/** One add, or one watch of a ticket. Only `Producer` changes it. */
+export class Submission {
+  /** The Demand object that has made it. */
+  readonly owner: object;
+  readonly options: WorkItemOptions;
+  readonly sizeBytes: number;
+  readonly madeAtMs = performance.now();
+  readonly #accepted = Promise.withResolvers<string | Refusal>();
+  /** Dropped when the add is accepted. */
+  request: Uint8Array;
+  number = 0;
+  ticket: string | undefined;
+  refusal: Refusal | undefined;
+  /** Set once the program wants the outcome. */
+  ended: PromiseWithResolvers<Outcome | Refusal> | undefined;
+  isAccepted = false;
+  sendCount = 0;
+  isCancelled = false;
+  /** Whether the last command that was sent for it has asked for the outcome. */
+  isWatched = false;
 
-  constructor(spec: DemandSpec, listener: ProducerListener<Item>) {
-    this.#spec = spec;
-    this.#listener = listener;
+  constructor(owner: object, request: Uint8Array = noBytes, options: WorkItemOptions = {}) {
+    this.owner = owner;
+    this.request = request;
+    this.sizeBytes = request.length;
+    this.options = options;
   }
 
-  /** Starts sending. Call it once. */
-  connect(endpoint: Endpoint<ProduceCommand, ProduceEvent>, warn: WarningListener): void {
+  /** The ticket, or why there is none. It never rejects. */
+  get accepted(): Promise<string | Refusal> {
+    return this.#accepted.promise;
+  }
+
+  accept(ticket: string): void {
+    this.ticket = ticket;
+    this.isAccepted = true;
+    this.#accepted.resolve(ticket);
+  }
+
+  /** Ends it without an outcome. A ticket that it has stays. */
+  refuse(refusal: Refusal): this {
+    this.refusal = refusal;
+    this.#accepted.resolve(refusal);
+    this.ended?.resolve(refusal);
+    return this;
+  }
+}
+
+/** The stream of one Demand, which all of its objects in a program share. */
+export class Producer {
+  readonly lookups = new Lookups();
+  readonly #opened = Promise.withResolvers<Refusal | undefined>();
+  readonly #reconnector: Reconnector<ProduceCommand, ProduceEvent>;
+  /** All that waits for a response or an outcome, by number. */
+  readonly #open = new Map<number, Submission>();
+  #unsentAdds: Submission[] = [];
+  #unsentWatches: Submission[] = [];
+  /** The sizes of the commands that the current stream has yet to respond to, by number. */
+  readonly #pendingBytes = new Map<number, number>();
+  /** The adds without a ticket. */
+  readonly #unaccepted = { count: 0, bytes: 0 };
+  /** The window of the current stream, and the bytes that are in it. It is empty without one. */
+  readonly #window = { commands: 0, bytes: 0, usedBytes: 0 };
+  #isSendDue = false;
+  #lastNumber = 0;
+  #confirmedThrough = 0;
+  #lostAtMs = performance.now();
+  /** Why the last stream was refused, until one opens. */
+  #refusal: Refusal | undefined;
+
+  constructor(
+    spec: DemandSpec,
+    endpoint: Endpoint<ProduceCommand, ProduceEvent>,
+    warn: WarningListener,
+  ) {
     const value = {
       $typeName: "spillway.app.v1.OpenProducer",
-      demand: this.#spec.name,
-      contract: contractMessage(this.#spec.contract),
+      demand: spec.name,
+      contract: contractMessage(spec.contract),
       producerId: randomUUID(),
       name: "",
     } as const;
-    this.#lostAtMs = performance.now();
     this.#reconnector = new Reconnector({
       endpoint,
       warn,
-      subject: `Demand ${this.#spec.name}`,
+      subject: `Demand ${spec.name}`,
       open: command({ case: "open", value }),
+      keepsProcessAlive: false,
       onEvent: (event) => this.#onEvent(event),
       onEnd: (end) => this.#onEnd(end),
     });
   }
 
-  /** @returns the add's number, or why it is refused at once. The listener is called later. */
-  add(item: Item, request: Uint8Array, options: WorkItemOptions): number | SystemError {
-    const refusal = this.#refusal ?? validateAdd(request, options) ?? this.#checkCapacity(request);
-    if (refusal !== undefined) return refusal;
-    this.#lastNumber += 1;
-    const add: Add<Item> = {
-      number: this.#lastNumber,
-      item,
-      // The caller may change its Date before the add is sent.
-      options: options.runAt ? { ...options, runAt: new Date(options.runAt) } : options,
-      addedAtMs: performance.now(),
-      request,
-      ticket: undefined,
-      wasSent: false,
-      isCancelled: false,
-      isWatched: false,
-      isDropped: false,
-    };
-    this.#adds.set(add.number, add);
-    this.#backlog.push(add);
+  /** Resolves when the first stream has opened, or to the reason why none ever will. */
+  get opened(): Promise<Refusal | undefined> {
+    return this.#opened.promise;
+  }
+
+  /** It is sent after the current task, so `outcomeOf` can still join the add. */
+  add(add: Submission): Submission {
+    const refusal =
+      this.#refusal ?? validateAdd(add.request, add.options) ?? this.#checkLimits(add);
+    if (refusal !== undefined) return add.refuse(refusal);
+    add.number = ++this.#lastNumber;
     this.#unaccepted.count += 1;
-    this.#unaccepted.bytes += request.length;
-    this.#sendBacklog();
-    return add.number;
+    this.#unaccepted.bytes += add.sizeBytes;
+    this.#enqueue(add);
+    return add;
+  }
+
+  /** Requests the outcome of any item of the Demand. */
+  watch(owner: object, ticket: string): Promise<Outcome | Refusal> {
+    if (this.#refusal !== undefined) return Promise.resolve(this.#refusal);
+    const watch = new Submission(owner);
+    watch.number = ++this.#lastNumber;
+    watch.ticket = ticket;
+    return this.outcomeOf(watch);
+  }
+
+  /** Requests the outcome of an add. It never rejects. */
+  outcomeOf(add: Submission): Promise<Outcome | Refusal> {
+    if (add.ended !== undefined) return add.ended.promise;
+    add.ended = Promise.withResolvers();
+    if (add.refusal !== undefined) add.ended.resolve(add.refusal);
+    else if (add.ticket !== undefined) this.#enqueue(add);
+    return add.ended.promise;
   }
 
   /**
-   * Cancels an add locally if it was never sent, and otherwise asks its queue to cancel it. A
-   * pending add with an idempotency key or a unique key continues: its item may be that of an
-   * earlier add, or become that of a later one before the cancellation could be sent.
+   * Cancels an add whose outcome is wanted: locally if it was never sent, and otherwise at its
+   * queue. A pending add with an idempotency key or a unique key continues: its item may be that of
+   * an earlier add, or become that of a later one before the cancellation could be sent.
    */
-  cancel(number: number): void {
-    const add = this.#adds.get(number);
-    if (add === undefined || add.isCancelled) return;
+  cancel(add: Submission): void {
+    if (!this.#open.has(add.number) || add.isCancelled) return;
     const mayBeShared = (add.options.idempotencyKey ?? add.options.uniqueKey) !== undefined;
-    if (mayBeShared && add.wasSent && add.ticket === undefined) return;
+    if (mayBeShared && add.sendCount > 0 && add.ticket === undefined) return;
     add.isCancelled = true;
     if (add.ticket !== undefined) this.#send({ case: "cancel", value: add.ticket });
-    else if (!add.wasSent) {
+    else if (add.sendCount === 0) {
       const message = "The item was cancelled before it was sent.";
       this.#refuse(add, { code: "CANCELLED", message });
     }
   }
 
-  /** Frees the memory of an accepted add, if the caller confirms that it needs no outcome. */
-  forget(number: number, isUnwanted: (item: Item) => boolean): void {
-    const add = this.#adds.get(number);
-    // A cancellation is sent again after a reconnect.
-    if (add === undefined || add.isCancelled || !isUnwanted(add.item)) return;
-    add.isDropped = true;
-    if (add.isWatched) this.#forget(add);
-  }
-
-  #forget({ number }: Add<Item>): void {
-    this.#adds.delete(number);
-    this.#forgotten += 1;
-  }
-
-  #endForgotten(count: number): void {
-    for (let left = Math.min(count, this.#forgotten); left > 0; left--) {
-      this.#forgotten -= 1;
-      this.#listener.onForgottenEnded();
-    }
-  }
-
-  /** Fails every add with this refusal, and closes the stream. */
-  async close(refusal: SystemError): Promise<void> {
-    this.#refusal = refusal;
-    this.lookups.disconnect(refusal, true);
+  /** Ends all that a Demand object still waits for. */
+  async abandon(owner: object): Promise<void> {
+    const own = [...this.#open.values()].filter((it) => it.owner === owner);
+    for (const it of own) this.#refuse(it, closedRefusal, it.sendCount > 0);
     // Cancellations from this tick must still be sent.
-    const hasCancels = [...this.#adds.values()].some(({ isCancelled }) => isCancelled);
-    for (const add of this.#adds.values()) this.#refuse(add, refusal);
-    if (hasCancels) await this.#reconnector?.stream?.flushed();
-    await this.#reconnector?.close();
+    if (own.some(({ isCancelled }) => isCancelled)) await this.#reconnector.stream?.flushed();
   }
 
-  #checkCapacity(request: Uint8Array): SystemError | undefined {
-    const { maxItems, maxBytes } = this.#spec.settings.queue;
+  /** Call it after every owner has abandoned its items. */
+  async close(): Promise<void> {
+    this.lookups.disconnect(closedRefusal, true);
+    await this.#reconnector.close();
+  }
+
+  #checkLimits({ sizeBytes }: Submission): Refusal | undefined {
     const count = this.#unaccepted.count + 1;
-    const bytes = this.#unaccepted.bytes + request.length;
-    if (count <= maxItems && bytes <= maxBytes) return undefined;
+    const bytes = this.#unaccepted.bytes + sizeBytes;
+    if (count <= maxUnaccepted.count && bytes <= maxUnaccepted.bytes) return undefined;
     const message =
-      `${count} items with ${bytes} bytes wait to be sent. Allowed are queue.maxItems ` +
-      `${maxItems} and queue.maxBytes ${maxBytes}. Add fewer items at once.`;
-    return { code: "QUEUE_FULL", message };
+      `${count} adds with ${bytes} bytes wait in this process. Allowed are ` +
+      `${maxUnaccepted.count} and ${maxUnaccepted.bytes} bytes. Await the adds, or use addMany.`;
+    return { code: "TOO_MANY_WAITERS", message };
   }
 
-  #sendBacklog(): void {
-    const credit = this.#credit;
-    while (credit.commands > 0) {
-      const add = this.#backlog[this.#backlogStart];
-      if (add === undefined) break;
-      if (this.#adds.has(add.number)) {
-        if (add.request.length > credit.bytes && credit.bytes < credit.windowBytes) break;
-        credit.commands -= 1;
-        credit.bytes -= add.request.length;
-        this.#sendAdd(add);
+  #enqueue(it: Submission): void {
+    this.#open.set(it.number, it);
+    (it.ticket === undefined ? this.#unsentAdds : this.#unsentWatches).push(it);
+    this.#sendSoon();
+  }
+
+  #sendSoon(): void {
+    if (this.#isSendDue) return;
+    this.#isSendDue = true;
+    queueMicrotask(() => {
+      this.#isSendDue = false;
+      const { commands } = this.#window;
+      this.#sendFrom(this.#unsentWatches, commands);
+      // A full queue may hold up the adds, so they leave a part of the window to the watches.
+      this.#sendFrom(this.#unsentAdds, commands - Math.floor(commands / 10));
+    });
+  }
+
+  #sendFrom(backlog: Submission[], maxPending: number): void {
+    const window = this.#window;
+    let count = 0;
+    for (const it of backlog) {
+      if (this.#open.has(it.number)) {
+        const { length } = it.request;
+        const fits = window.usedBytes + length <= window.bytes || window.usedBytes * length === 0;
+        if (this.#pendingBytes.size >= maxPending || !fits) break;
+        this.#pendingBytes.set(it.number, length);
+        window.usedBytes += length;
+        this.#sendCommandOf(it);
       }
-      this.#backlogStart += 1;
+      count += 1;
     }
-    if (2 * this.#backlogStart < this.#backlog.length) return;
-    this.#backlog = this.#backlog.slice(this.#backlogStart);
-    this.#backlogStart = 0;
+    if (count > 0) backlog.splice(0, count);
   }
 
-  #sendAdd(add: Add<Item>): void {
+  #sendCommandOf(add: Submission): void {
     const { request, options, ticket } = add;
     const number = BigInt(add.number);
+    add.isWatched = add.ended !== undefined;
     if (ticket !== undefined) {
       this.#send({ case: "watch", value: { $typeName: "spillway.app.v1.Watch", number, ticket } });
       return;
@@ -248,9 +280,9 @@ export class Producer<Item> {
       $typeName: "spillway.app.v1.Add",
       number,
       request,
-      repeat: add.wasSent,
-      withoutOutcome: false,
+      repeat: add.sendCount > 0,
       confirmedThrough: BigInt(this.#confirmedThrough),
+      withoutOutcome: !add.isWatched,
       idempotencyKey: options.idempotencyKey,
       orderingKey: options.orderingKey,
       fairnessKey: options.fairnessKey,
@@ -261,109 +293,102 @@ export class Producer<Item> {
       deadlineMs: uint64Of(options.deadlineMs),
       traceparent: options.traceparent?.slice(0, 512),
     } as const;
-    add.wasSent = true;
+    add.sendCount += 1;
     this.#send({ case: "add", value }, request.length);
   }
 
   #isConfirmed(number: number): boolean {
-    const add = this.#adds.get(number);
+    const add = this.#open.get(number);
     return add === undefined ? number <= this.#lastNumber : add.ticket !== undefined;
   }
 
   #send(kind: ProduceCommand["kind"], payloadBytes = 0): void {
-    this.#reconnector?.stream?.send(command(kind), payloadBytes);
+    this.#reconnector.stream?.send(command(kind), payloadBytes);
   }
 
   #onEvent({ kind }: ProduceEvent): void {
     if (kind.case === undefined) return;
-    if (kind.case === "opened") {
-      this.#onOpened(kind.value);
-      return;
-    }
-    if (kind.case === "lookedUp") {
-      this.lookups.onResponse(kind.value);
-      return;
-    }
-    const add = this.#adds.get(Number(kind.value.number));
-    if (add === undefined && kind.case === "outcome") this.#endForgotten(1);
-    if (add === undefined) return;
+    if (kind.case === "opened") return this.#onOpened(kind.value);
+    if (kind.case === "lookedUp") return this.lookups.onResponse(kind.value);
+    const number = Number(kind.value.number);
+    const add = this.#open.get(number);
     if (kind.case === "outcome") {
-      this.#adds.delete(add.number);
-      this.#listener.onOutcome(add.item, kind.value);
+      this.#open.delete(number);
+      add?.ended?.resolve(kind.value);
       return;
     }
-    this.#credit.commands += 1;
-    this.#credit.bytes += add.request.length;
-    if (kind.case === "added") this.#accept(add, kind.value.ticket);
-    else {
-      const { code = "INTERNAL", message = "" } = kind.value.refusal ?? {};
-      this.#refuse(add, { code, message });
-    }
-    if (this.#backlog.length > 0) this.#sendBacklog();
+    this.#window.usedBytes -= this.#pendingBytes.get(number) ?? 0;
+    this.#pendingBytes.delete(number);
+    if (this.#unsentAdds.length + this.#unsentWatches.length > 0) this.#sendSoon();
+    if (add === undefined) return;
+    if (kind.case === "added") this.#onAdded(add, kind.value.ticket);
+    else this.#onRefused(add, kind.value);
   }
 
   #onOpened({ windowCommands, windowBytes }: ProducerOpened): void {
-    const adds = [...this.#adds.values()];
-    // Watches go first, because a full queue may hold up the adds.
-    this.#backlog = [
-      ...adds.filter(({ ticket }) => ticket !== undefined),
-      ...adds.filter(({ ticket }) => ticket === undefined),
-    ];
-    this.#backlogStart = 0;
     this.#refusal = undefined;
     this.#lostAtMs = Infinity;
-    Object.assign(this.#credit, { commands: windowCommands, bytes: windowBytes, windowBytes });
-    this.#sendBacklog();
+    Object.assign(this.#window, { commands: windowCommands, bytes: windowBytes });
+    this.#unsentAdds = [];
+    this.#unsentWatches = [];
+    for (const it of this.#open.values()) this.#enqueue(it);
     this.lookups.connect((value) => this.#send({ case: "lookup", value }));
-    this.#listener.onOpened();
+    this.#opened.resolve(undefined);
   }
 
-  #accept(add: Add<Item>, ticket: string): void {
-    if (add.isCancelled) this.#send({ case: "cancel", value: ticket });
-    add.isWatched = true;
-    if (add.isDropped) this.#forget(add);
-    if (add.ticket !== undefined) return;
-    this.#dropRequest(add);
-    add.ticket = ticket;
-    this.#listener.onAccepted(add.item, ticket);
-  }
-
-  #refuse(add: Add<Item>, refusal: SystemError): void {
-    this.#adds.delete(add.number);
+  #onAdded(add: Submission, ticket: string): void {
     if (add.ticket === undefined) this.#dropRequest(add);
-    this.#listener.onRefused(add.item, refusal, add.ticket);
+    add.accept(ticket);
+    if (add.ended === undefined) this.#open.delete(add.number);
+    else if (!add.isWatched) this.#enqueue(add);
+    else if (add.isCancelled) this.#send({ case: "cancel", value: ticket });
   }
 
-  #dropRequest(add: Add<Item>): void {
+  #onRefused(add: Submission, { refusal }: AddRefused): void {
+    const { code = "INTERNAL", message = "", retryAfterMs } = refusal ?? {};
+    const isRepeatInDoubt = add.sendCount > 1 && !certainCodes.has(code);
+    this.#refuse(add, { code, message, retryAfterMs }, code === "QUEUE_AWAY" || isRepeatInDoubt);
+  }
+
+  #refuse(add: Submission, refusal: Refusal, isInDoubt = false): void {
+    this.#open.delete(add.number);
+    if (add.ticket === undefined) this.#dropRequest(add);
+    if (add.ticket !== undefined || !isInDoubt) return void add.refuse(refusal);
+    // The queue's own message says this already.
+    const caveat =
+      refusal.code === "QUEUE_AWAY" ? "" : " The item was sent, and may have been added.";
+    add.refuse({ ...refusal, message: refusal.message + caveat, mayBeAdded: true });
+  }
+
+  #dropRequest(add: Submission): void {
     this.#unaccepted.count -= 1;
-    this.#unaccepted.bytes -= add.request.length;
+    this.#unaccepted.bytes -= add.sizeBytes;
     add.request = noBytes;
   }
 
   #onEnd({ kind, code, message }: ClientStreamEnd): void {
     const nowMs = performance.now();
-    this.#credit.commands = 0;
+    Object.assign(this.#window, { commands: 0, usedBytes: 0 });
+    this.#pendingBytes.clear();
+    this.#unsentAdds = [];
+    this.#unsentWatches = [];
     this.#lostAtMs = Math.min(this.#lostAtMs, nowMs);
     this.#refusal = kind === "refused" || kind === "failed" ? { code, message } : undefined;
-    if (kind === "failed") this.#listener.onFailed({ code, message });
+    if (kind === "failed") this.#opened.resolve(this.#refusal);
     this.lookups.disconnect(this.#refusal);
-    this.#endForgotten(Infinity);
     const unreachable = {
       code: "SIDECAR_UNREACHABLE",
       message: `The sidecar could not be reached for ${unreachableTimeoutMs / 1_000} s (${message}).`,
     };
-    for (const add of this.#adds.values()) {
-      add.isWatched = false;
-      const isTimedOut = nowMs - Math.max(add.addedAtMs, this.#lostAtMs) >= unreachableTimeoutMs;
+    for (const add of this.#open.values()) {
+      const wasSent = add.sendCount > 0;
+      const isTimedOut = nowMs - Math.max(add.madeAtMs, this.#lostAtMs) >= unreachableTimeoutMs;
       // A sent add waits, because only the queue knows whether it was added.
-      const refusal = add.wasSent && !isTimedOut ? undefined : this.#refusal;
-      if (add.ticket !== undefined || (refusal === undefined && !isTimedOut)) continue;
-      const caveat = add.wasSent ? " The item was sent, and may have been added." : "";
-      const reason = refusal ?? unreachable;
-      this.#refuse(add, { code: reason.code, message: reason.message + caveat });
+      const isRefused = this.#refusal !== undefined && !wasSent;
+      if (kind === "failed" || (!add.isAccepted && (isRefused || isTimedOut))) {
+        this.#refuse(add, this.#refusal ?? unreachable, wasSent);
+      }
     }
-    this.#backlog = [];
-    this.#backlogStart = 0;
   }
 }
 
@@ -373,39 +398,4 @@ function command(kind: ProduceCommand["kind"]): ProduceCommand {
 
 function uint64Of(valueMs: number | undefined): bigint | undefined {
   return valueMs === undefined ? undefined : BigInt(Math.ceil(valueMs));
-}
-
-/** Refuses what the protobuf message cannot represent. The queue validates the rest. */
-function validateAdd(request: Uint8Array, options: WorkItemOptions): SystemError | undefined {
-  const tooLarge = validatePayloadSize(request);
-  if (tooLarge !== undefined) return { code: "PAYLOAD_TOO_LARGE", message: tooLarge };
-  const message =
-    validateKey("idempotencyKey", options.idempotencyKey) ??
-    validateKey("orderingKey", options.orderingKey) ??
-    validateKey("fairnessKey", options.fairnessKey) ??
-    validateKey("uniqueKey", options.uniqueKey) ??
-    validateUint32("priority", options.priority, "a whole number from 0 to 9") ??
-    validateMs("delayMs", options.delayMs, "0 to 366 days") ??
-    validateRunAt(options.runAt) ??
-    validateMs("deadlineMs", options.deadlineMs, "1 ms to 7 days more than the delay");
-  return message === undefined ? undefined : { code: "INVALID_ARGUMENT", message };
-}
-
-function validateMs(name: string, ms: number | undefined, allowed: string): string | undefined {
-  const fits = ms === undefined || (ms >= 0 && ms <= Number.MAX_SAFE_INTEGER);
-  return fits ? undefined : `${name} is ${ms}. It must be ${allowed}.`;
-}
-
-function validateRunAt(runAt: Date | undefined): string | undefined {
-  if (runAt === undefined || (types.isDate(runAt) && runAt.getTime() >= 0)) return undefined;
-  return `runAt is ${String(runAt)}. It must be a valid Date, from 1970 on.`;
-}
-
-function validateUint32(
-  name: string,
-  value: number | undefined,
-  allowed: string,
-): string | undefined {
-  const fits = value === undefined || (Number.isInteger(value) && value >= 0 && value <= maxUint32);
-  return fits ? undefined : `${name} is ${value}. It must be ${allowed}.`;
 }

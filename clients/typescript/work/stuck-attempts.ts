@@ -3,7 +3,6 @@
  * a function, so it holds its slot, and the retries of one item that hangs can take all slots.
  */
 import type { WarningListener } from "../warning.ts";
-import type { CapabilitySpec } from "./work-backend.ts";
 
 /** A function has this long to notice its signal. */
 const warnAfterMs = 5_000;
@@ -13,25 +12,27 @@ type Named = { readonly item: { readonly ticket: string } };
 
 /** The aborted attempts of one Capability that still run. */
 export class StuckAttempts {
-  readonly #spec: CapabilitySpec;
+  readonly #name: string;
   readonly #warn: WarningListener;
   readonly #exitAfterMs: number | undefined;
   /** Each attempt has the timer of its warning. */
   readonly #attempts = new Map<Named, NodeJS.Timeout>();
   #exit: NodeJS.Timeout | undefined;
 
-  constructor(spec: CapabilitySpec, warn: WarningListener, exitAfterMs: number | undefined) {
-    this.#spec = spec;
+  constructor(name: string, warn: WarningListener, exitAfterMs: number | undefined) {
+    this.#name = name;
     this.#warn = warn;
     this.#exitAfterMs = exitAfterMs;
   }
 
   /** The signal of a running attempt has aborted. */
-  add(attempt: Named): void {
+  add(attempt: Named, slots: number): void {
     if (this.#attempts.has(attempt)) return;
-    this.#attempts.set(attempt, setTimeout(() => this.#warnOf(attempt), warnAfterMs).unref());
-    if (this.#exitAfterMs === undefined || this.#attempts.size < this.#spec.settings.concurrency)
-      return;
+    this.#attempts.set(
+      attempt,
+      setTimeout(() => this.#warnOf(attempt, slots), warnAfterMs).unref(),
+    );
+    if (this.#exitAfterMs === undefined || this.#attempts.size < slots) return;
     this.#exit = setTimeout(() => this.#exitProcess(), this.#exitAfterMs).unref();
   }
 
@@ -46,18 +47,17 @@ export class StuckAttempts {
     for (const attempt of this.#attempts.keys()) this.delete(attempt);
   }
 
-  #warnOf({ item }: Named): void {
-    const { name, settings } = this.#spec;
+  #warnOf({ item }: Named, slots: number): void {
     const message =
-      `The function of the Capability ${name} still works on item ${item.ticket}, although its ` +
+      `The function of the Capability ${this.#name} still works on item ${item.ticket}, although its ` +
       `signal aborted ${warnAfterMs / 1_000} s ago. Such attempts hold ${this.#attempts.size} of ` +
-      `${settings.concurrency} slots. Pass the signal on, or give its calls a timeout.`;
+      `${slots} slots. Pass the signal on, or give its calls a timeout.`;
     this.#warn({ code: "ATTEMPT_STUCK", message });
   }
 
   #exitProcess(): void {
     const message =
-      `Aborted attempts have held all slots of the Capability ${this.#spec.name} for ` +
+      `Aborted attempts have held all slots of the Capability ${this.#name} for ` +
       `${this.#exitAfterMs} ms. The process exits, as exitWhenStuckMs asks.`;
     this.#warn({ code: "ATTEMPT_STUCK", message });
     // Node prints a warning in the next tick.

@@ -1,17 +1,16 @@
 import type { Outcome } from "./outcome.ts";
-import { SdkError } from "../sdk-error.ts";
 
 /**
- * An added item: promises of its id and its outcome. Write `await ticket.outcome`, not `await
- * ticket`. You need not await either promise.
+ * What `addWorkItem` returns: promises of an item's id and its outcome. Write `await
+ * ticket.outcome`, not `await ticket`. If the item is refused and you have read neither, the SDK
+ * warns with `ITEMS_REFUSED`.
  */
 export interface Ticket<Res> {
-  /** Id of the item. Rejects with an SdkError `ITEM_REFUSED` if the item was refused. */
+  /** Id of the item. Rejects with an ItemError if the item was refused. */
   readonly id: Promise<string>;
   /**
-   * How the item ended. It never rejects, because errors are outcomes too. By default, failed
-   * attempts are retried for about two hours. For an earlier answer, set `deadlineMs`, throw
-   * `RejectError` in the worker, or lower the Demand's `retry.maxAttempts`.
+   * How the item ended. It never rejects, because errors are outcomes too. Reading this property
+   * asks the queue for the outcome, which works for as long as it is retained.
    */
   readonly outcome: Promise<Outcome<Res>>;
   /**
@@ -22,76 +21,43 @@ export interface Ticket<Res> {
   cancel(): void;
 }
 
-/** The Demand's side of a Ticket, which settles its promises. It does not refer to the ticket. */
-export class TicketEntry<Req, Res> {
-  /** Only the Demand's handler needs the request, so without one it is dropped on acceptance. */
-  forHandler: { readonly request: Req } | undefined;
-  /** Whether the item has an idempotency key, so that other entries may have the same id. */
-  readonly isKeyed: boolean;
-  /** Whether the program has read `outcome`, and so may be waiting for it without the ticket. */
-  isAwaited = false;
-  /** The number of its add. 0 if it was refused at once. */
-  number = 0;
-  /** The ticket's `cancel`, until the item is accepted. It may outlive the ticket. */
-  cancel: (() => void) | undefined;
-  readonly #id = Promise.withResolvers<string>();
-  readonly #outcome = Promise.withResolvers<Outcome<Res>>();
-
-  constructor(request: Req, isKeyed: boolean) {
-    this.forHandler = { request };
-    this.isKeyed = isKeyed;
-    // A caller may use neither promise: a refused id must not become an unhandled rejection.
-    this.#id.promise.catch(() => undefined);
-  }
-
-  /** Creates the ticket. Call it once. */
-  issue(cancel: () => void): Ticket<Res> {
-    this.cancel = cancel;
-    return new IssuedTicket(this, this.#id.promise, cancel);
-  }
-
-  /** The program has read `outcome`. */
-  awaitOutcome(): Promise<Outcome<Res>> {
-    this.isAwaited = true;
-    return this.#outcome.promise;
-  }
-
-  /** The queue has accepted the item. */
-  accept(id: string): void {
-    this.#id.resolve(id);
-  }
-
-  /** The item ended, or was refused before it had an id. */
-  settle(outcome: Outcome<Res>): void {
-    if (outcome.kind === "system") {
-      const { code, message } = outcome.system;
-      // No effect when the id is known.
-      this.#id.reject(new SdkError("ITEM_REFUSED", message, { refusal: { code, message } }));
-    }
-    this.#outcome.resolve(outcome);
-  }
+/** How a ticket reaches its Demand. `id` and `outcome` are called at most once each. */
+export interface TicketSource<Res> {
+  id(): Promise<string>;
+  outcome(): Promise<Outcome<Res>>;
+  cancel(): void;
 }
 
-/** An object literal with a getter would be slow, and V8 would retain the first one's closure. */
-class IssuedTicket<Res> implements Ticket<Res> {
-  readonly id: Promise<string>;
+/** An object literal with getters would be slow, and V8 would retain the first one's closure. */
+export class IssuedTicket<Res> implements Ticket<Res> {
   readonly cancel: () => void;
-  readonly #entry: TicketEntry<unknown, Res>;
+  readonly #source: TicketSource<Res>;
+  #id: Promise<string> | undefined;
+  #outcome: Promise<Outcome<Res>> | undefined;
 
-  constructor(entry: TicketEntry<unknown, Res>, id: Promise<string>, cancel: () => void) {
-    this.id = id;
-    this.cancel = cancel;
-    this.#entry = entry;
-    Object.freeze(Object.defineProperty(this, "outcome", ownOutcome));
+  constructor(source: TicketSource<Res>) {
+    this.cancel = () => source.cancel();
+    this.#source = source;
+    Object.freeze(Object.defineProperties(this, ownGetters));
+  }
+
+  get id(): Promise<string> {
+    if (this.#id !== undefined) return this.#id;
+    this.#id = this.#source.id();
+    // A program may take both promises, and await only the outcome.
+    this.#id.catch(() => undefined);
+    return this.#id;
   }
 
   get outcome(): Promise<Outcome<Res>> {
-    return this.#entry.awaitOutcome();
+    return (this.#outcome ??= this.#source.outcome());
   }
 }
 
 /** A spread of a ticket copies only its own properties. */
-const ownOutcome = {
-  ...Object.getOwnPropertyDescriptor(IssuedTicket.prototype, "outcome"),
-  enumerable: true,
-};
+const ownGetters = Object.fromEntries(
+  ["id", "outcome"].map((name) => [
+    name,
+    { ...Object.getOwnPropertyDescriptor(IssuedTicket.prototype, name), enumerable: true },
+  ]),
+);

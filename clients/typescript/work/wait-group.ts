@@ -1,16 +1,22 @@
 /** Counts operations in flight, like Go's `sync.WaitGroup`. */
 export class WaitGroup {
+  /** Whether operations in flight keep the process alive, because their sockets do not. */
+  keepsProcessAlive = false;
   #count = 0;
+  #keepAlive: NodeJS.Timeout | undefined;
   #waiters: (() => void)[] = [];
 
-  /** Each call must be matched by one `end`. */
+  /** Each call must be matched by one `done`. */
   add(): void {
     this.#count += 1;
+    if (this.keepsProcessAlive) this.#keepAlive ??= setInterval(() => undefined, 3_600_000);
   }
 
   done(): void {
     this.#count -= 1;
     if (this.#count === 0) {
+      clearInterval(this.#keepAlive);
+      this.#keepAlive = undefined;
       const waiters = this.#waiters;
       this.#waiters = [];
       waiters.forEach((resolve) => resolve());

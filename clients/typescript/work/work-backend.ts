@@ -47,6 +47,11 @@ export interface WorkBackend {
   close(): Promise<void>;
 }
 
+/** Capabilities with the same key do the same work. */
+export function capabilityKey({ name, contract }: CapabilitySpec): string {
+  return [name, contract.request, contract.response].join(" ");
+}
+
 /** A contract as the command `open` carries it. */
 export function contractMessage(spec: ContractSpec): Contract {
   const json = jsonNameOf(spec);

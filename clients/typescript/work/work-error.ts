@@ -4,6 +4,7 @@
  */
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import type { ApplicationErrorInfo } from "../../../sidecar/work/service/work-service.ts";
+import { brandError } from "../error-brand.ts";
 import { codeOfChain, errorChain, formatCauses, formatStacks, truncate } from "../error-chain.ts";
 
 /** Options of an error that a worker throws. */
@@ -23,6 +24,10 @@ export class RejectError extends Error {
   override readonly name = "RejectError";
   readonly code: string;
   readonly details: unknown;
+
+  static {
+    brandError(this, "RejectError");
+  }
 
   /**
    * @param code your own code, at most 64 characters, for example `NOT_AN_IMAGE`.
@@ -48,6 +53,10 @@ export class RetryableError extends Error {
    * has its own queue, only the item's queue holds the key. @default none
    */
   readonly holdKeyMs: number | undefined;
+
+  static {
+    brandError(this, "RetryableError");
+  }
 
   /**
    * @param code your own code, at most 64 characters, for example `DATABASE_UNAVAILABLE`.

@@ -74,6 +74,8 @@ export class Attempt {
 
 export interface WorkerComponents {
   readonly endpoint: Endpoint<WorkCommand, WorkEvent>;
+  /** The program's own limit. Undefined: only that of the manifest holds. */
+  readonly concurrency: number | undefined;
   /** Does one attempt. It must not reject. */
   readonly run: (attempt: Attempt) => Promise<Settlement>;
   readonly warn: WarningListener;
@@ -91,6 +93,7 @@ export class Worker {
   readonly #inFlight = new WaitGroup();
   /** Resolves when no item can arrive any more. */
   readonly #drained = Promise.withResolvers<void>();
+  #slots = 0;
   #running = 0;
   /** The credit that the current stream has. */
   #credit = 0;
@@ -109,6 +112,7 @@ export class Worker {
       ...components,
       subject: `Capability ${spec.name}`,
       open: command({ case: "open", value }),
+      keepsProcessAlive: true,
       onEvent: (event) => this.#onEvent(event),
       onEnd: () => this.#onEnd(),
     });
@@ -144,7 +148,10 @@ export class Worker {
     const { warn } = this.#components;
     switch (kind.case) {
       case "opened":
-        this.#grantCredit();
+        this.#setSlots(kind.value.concurrency);
+        break;
+      case "concurrency":
+        this.#setSlots(kind.value);
         break;
       case "item":
         this.#credit -= 1;
@@ -166,8 +173,6 @@ export class Worker {
         warn({ code: code === "CONTRACT_MISMATCH" ? code : "REFUSED", message });
         break;
       }
-      case "concurrency":
-        break;
       case "drained":
         this.#drained.resolve();
         break;
@@ -187,7 +192,8 @@ export class Worker {
   }
 
   #abort(attempt: Attempt | undefined, reason: string): void {
-    if (attempt !== undefined && this.#phase === "working") this.#components.stuck.add(attempt);
+    if (attempt !== undefined && this.#phase === "working")
+      this.#components.stuck.add(attempt, this.#slots);
     attempt?.abort(reason);
   }
 
@@ -215,9 +221,21 @@ export class Worker {
     this.#inFlight.done();
   }
 
+  #setSlots(ofManifest: number): void {
+    const { concurrency = ofManifest, warn } = this.#components;
+    if (concurrency > ofManifest && this.#slots !== ofManifest) {
+      const message =
+        `The Capability ${this.#spec.name} has the concurrency ${concurrency} in its code, but its ` +
+        `manifest allows only ${ofManifest}. Raise spec.concurrency, and remove the option.`;
+      warn({ code: "OPTION_IGNORED", message });
+    }
+    this.#slots = Math.min(concurrency, ofManifest);
+    this.#grantCredit();
+  }
+
   #grantCredit(): void {
     const { stream } = this.#reconnector;
-    const free = this.#spec.settings.concurrency - this.#running - this.#credit;
+    const free = this.#slots - this.#running - this.#credit;
     this.#isCreditDue = false;
     if (stream === undefined || free <= 0 || this.#phase !== "working") return;
     this.#credit += free;

@@ -28,7 +28,7 @@ import type { TableMemory } from "./table-memory.ts";
 /**
  * A paused process holds a lock that is needed, or a write met a frozen table. This is not a miss.
  */
-export const busy = Symbol("busy");
+export const busy = Symbol.for("spillway.busy");
 /** The stored entry does not have the expected version. */
 export const conflict = Symbol("conflict");
 /** The id was revoked, and nothing may be written under it. */

@@ -13,15 +13,16 @@ import type { Driver, DriverSetup, Ending, Task } from "./driver.ts";
 export async function startSdkDriver(setup: DriverSetup): Promise<Driver> {
   const { name, concurrency, report } = setup;
   const [producer, worker] = [sidecarHost(setup.producerSocket), sidecarHost(setup.workerSocket)];
-  const capability = new Capability<Task>(
-    { json: name, concurrency },
-    (task, context) => work(task, context, report),
-    worker,
+  const capability = worker.run(
+    () =>
+      new Capability<Task>({ json: name, concurrency }, (task, context) =>
+        work(task, context, report),
+      ),
   );
   const demands = new Map<string, Demand>();
   const tickets = new Map<string, Ticket<unknown>>();
   const open = (json: string): Demand => {
-    const demand = new Demand({ json }, producer);
+    const demand = producer.run(() => new Demand({ json }));
     demand.handler((_task, _outcome, { ticket = "" }) => report({ type: "outcome", ticket }));
     demand.announce();
     demands.set(json, demand);

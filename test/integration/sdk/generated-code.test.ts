@@ -58,13 +58,12 @@ afterEach(async () => {
 function worker<W>({ messages }: ReturnType<typeof version<W>>) {
   const host = sidecarHost(sidecar.socketPath);
   const seen: Photo<W>[] = [];
-  const capability = new Capability(
-    messages,
-    (photo) => {
-      seen.push(photo);
-      return photo;
-    },
-    host,
+  const capability = host.run(
+    () =>
+      new Capability(messages, (photo) => {
+        seen.push(photo);
+        return photo;
+      }),
   );
   hosts.push(host);
   closing.push(() => capability.close({ graceMs: 0 }));
@@ -73,7 +72,7 @@ function worker<W>({ messages }: ReturnType<typeof version<W>>) {
 
 function producer<W>({ messages }: ReturnType<typeof version<W>>) {
   const host = sidecarHost(sidecar.socketPath);
-  const demand = new Demand(messages, host);
+  const demand = host.run(() => new Demand(messages));
   hosts.push(host);
   closing.push(() => demand.close({ graceMs: 0 }));
   demand.announce();
@@ -134,9 +133,9 @@ test("without a sidecar, a mismatch error names the program and the field", asyn
     });
     return made;
   };
-  const demand = new Demand(numbers.messages, program());
+  const demand = program().run(() => new Demand(numbers.messages));
   demand.announce();
-  const capability = new Capability(texts.messages, (photo) => photo, program());
+  const capability = program().run(() => new Capability(texts.messages, (photo) => photo));
   closing.push(
     () => demand.close({ graceMs: 0 }),
     () => capability.close({ graceMs: 0 }),

@@ -12,7 +12,7 @@ const add = `
 CML.Config.useSidecar("/nowhere");
 const demand = new Demand({ json: "mails" });
 demand.addWorkItem("hello").outcome.then(({ system }) => console.log(system.code));
-demand.close();
+demand.close({ graceMs: 0 });
 `;
 
 function run(cwd: string, ...args: string[]): string[] {

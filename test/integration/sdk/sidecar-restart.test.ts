@@ -29,14 +29,14 @@ afterEach(async () => {
 });
 
 function demand(on = host) {
-  const made = new Demand(contract, on);
+  const made = on.run(() => new Demand(contract));
   closing.push(() => made.close({ graceMs: 0 }));
   made.announce();
   return made;
 }
 
 function capability(work: CapabilityFunction<StringValue, StringValue>) {
-  const made = new Capability(contract, work, host);
+  const made = host.run(() => new Capability(contract, work));
   closing.push(() => made.close({ graceMs: 0 }));
   return made;
 }
@@ -78,6 +78,7 @@ describe("a Demand", () => {
     const before = textNode();
     await sidecar.start(before);
     const ticket = demand().addWorkItem({ value: "a" });
+    const { outcome } = ticket;
     const id = await ticket.id;
     await sidecar.stop();
     // The new sidecar finds the item elsewhere, but its stream has only its own outcomes.
@@ -86,7 +87,7 @@ describe("a Demand", () => {
     await sidecar.start(next);
     await eventually(() => item.mock.settledResults.length > 0);
     await before.cancel(id);
-    expect(await ticket.outcome).toMatchObject({ system: { code: "CANCELLED" } });
+    expect(await outcome).toMatchObject({ system: { code: "CANCELLED" } });
   });
 
   test("retries a cancel while the item's queue is unavailable", async () => {
@@ -126,7 +127,7 @@ describe("a Demand", () => {
 
   test("is refused with UNKNOWN_DEMAND by a sidecar that does not know it", async () => {
     await sidecar.start(textNode());
-    const stranger = new Demand({ ...contract, name: "others" }, host);
+    const stranger = host.run(() => new Demand({ ...contract, name: "others" }));
     closing.push(() => stranger.close({ graceMs: 0 }));
     stranger.announce();
     const { outcome } = stranger.addWorkItem({ value: "a" });
@@ -136,7 +137,7 @@ describe("a Demand", () => {
 
   test("is refused if the sidecar's Demand has other message types", async () => {
     await sidecar.start(textNode());
-    const other = new Demand({ name: "texts", request: Count, response: Text }, host);
+    const other = host.run(() => new Demand({ name: "texts", request: Count, response: Text }));
     closing.push(() => other.close({ graceMs: 0 }));
     other.announce();
     const outcome = await other.addWorkItem({ value: 1 }).outcome;
@@ -226,7 +227,9 @@ describe("a Capability", () => {
 
   test("warns once if the sidecar does not know its name", async () => {
     await sidecar.start(textNode());
-    const stranger = new Capability({ ...contract, name: "others" }, (item) => item, host);
+    const stranger = host.run(
+      () => new Capability({ ...contract, name: "others" }, (item) => item),
+    );
     closing.push(() => stranger.close({ graceMs: 0 }));
     await eventually(() => expect(host.warnings).toMatchObject([{ code: "REFUSED" }]));
   });

@@ -1,4 +1,6 @@
 /** `spillway/testing`. The test mode lasts as long as its process, so this file has its own. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import fastifyCookie from "@fastify/cookie";
@@ -9,7 +11,7 @@ import {
   Capability,
   CML,
   Demand,
-  type DemandOptions,
+  type DemandSettingsOptions,
   RejectError,
   RetryableError,
   SessionCacheManager,
@@ -19,6 +21,7 @@ import {
 import { Program } from "../../../clients/typescript/program.ts";
 import { SpillwayStore } from "../../../clients/typescript/session-stores/fastify-session.ts";
 import { TestEnvironment, useTestEnvironment } from "../../../clients/typescript/testing/index.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 const start = new Date("2030-01-01T00:00:00Z");
@@ -31,10 +34,9 @@ afterEach(() => expect(warnings.splice(0)).toEqual([]));
 
 const elapsedMs = (): number => environment.now.getTime() - start.getTime();
 
-function demandOf(json: string, options: Partial<DemandOptions<unknown, unknown>> = {}) {
-  const demand = new Demand({ json, ...options } as DemandOptions<unknown, unknown>);
+function demandOf(json: string, options: DemandSettingsOptions & { name?: string } = {}) {
+  const demand = new Demand({ json, ...options });
   onTestFinished(() => demand.close({ graceMs: 0 }));
-  demand.announce();
   return demand;
 }
 
@@ -84,7 +86,9 @@ describe("items", () => {
     const mails = demandOf("mail");
     mails.addWorkItem(1, { uniqueKey: "a" });
     mails.addWorkItem(2, { uniqueKey: "a" });
-    mails.addWorkItem(3, { priority: 10 });
+    await expect(mails.add(3, { priority: 10 })).rejects.toMatchObject({
+      code: "INVALID_ARGUMENT",
+    });
     expect(await environment.added(mails)).toMatchObject([{ request: 2 }]);
   });
 
@@ -107,14 +111,17 @@ describe("items", () => {
     }
   });
 
-  test("that are due run when their Demand closes, and delayed ones do not hold it up", async () => {
+  test("outlive their Demand's close, which runs only what the program waits for", async () => {
     const attempts = recorderOf("mail");
     const mails = demandOf("mail");
-    mails.addWorkItem("now");
-    const delayed = mails.addWorkItem("later", { delayMs: 1 });
+    await mails.add("later", { delayMs: 1 });
+    const waits = Promise.allSettled(
+      [0, 2].map((delayMs) => mails.addAndWait(delayMs, { delayMs })),
+    );
     await mails.close({ graceMs: hourMs });
-    expect(attempts).toEqual([["now", 0]]);
-    expect(await delayed.outcome).toMatchObject({ system: { code: "DEMAND_CLOSED" } });
+    expect(await waits).toMatchObject([{ value: null }, { reason: { code: "DEMAND_CLOSED" } }]);
+    await environment.advance(2);
+    expect(attempts.map(([request]) => request)).toEqual([0, "later", 2]);
   });
 });
 
@@ -136,7 +143,9 @@ describe("the clock", () => {
       times.push(elapsedMs());
       throw new Error("no connection");
     });
-    const mails = demandOf("mail", { retry: { maxAttempts: 4, backoff: { initialMs: 1_000 } } });
+    const mails = demandOf("mail");
+    const mail = { retry: { maxAttempts: 4, backoff: { initialMs: 1_000 } } };
+    await environment.reset({ now: start, demands: { mail }, allowErrors: true });
     mails.addWorkItem(1);
     await environment.advance(hourMs);
     expect(times).toEqual([0, 1_000, 3_000, 7_000]);
@@ -207,6 +216,106 @@ describe("the clock", () => {
   });
 });
 
+describe("an error that a function did not expect", () => {
+  const bug = new TypeError("user is undefined");
+  const throwBug = (): never => {
+    throw bug;
+  };
+
+  test("is thrown by the call that ran it, once", async () => {
+    workerOf("mail", throwBug);
+    await demandOf("mail").add(1);
+    await expect(environment.runDue()).rejects.toBe(bug);
+    await environment.runDue();
+    await expect(environment.advance(hourMs)).rejects.toBe(bug);
+    expect(warnings.splice(0)).toEqual(["ATTEMPT_FAILED", "ATTEMPT_FAILED"]);
+  });
+
+  test("ends a wait for a result, also if the function of a child throws it", async () => {
+    const payments = demandOf("payment");
+    workerOf("payment", throwBug);
+    workerOf("order", (_, { signal }) => payments.addAndWait(1, { signal }));
+    await expect(demandOf("order").addAndWait(1)).rejects.toBe(bug);
+    expect(warnings.splice(0)).toEqual(["ATTEMPT_FAILED"]);
+  });
+
+  test("is thrown for a handler too", async () => {
+    workerOf("mail", () => 1);
+    await demandOf("mail").handler(throwBug).add(1);
+    await expect(environment.runDue()).rejects.toBe(bug);
+    expect(warnings.splice(0)).toEqual(["HANDLER_FAILED"]);
+  });
+});
+
+describe("settings", () => {
+  const manifest = (kind: string, spec: string) =>
+    `apiVersion: spillway.dev/v1alpha1\nkind: ${kind}\nmetadata: { name: mail }\nspec: ${spec}\n---\n`;
+
+  function folderWith(...manifests: string[]): string {
+    const folder = temporaryFolder();
+    writeFileSync(join(folder, "mail.yaml"), manifests.join(""));
+    writeFileSync(join(folder, "of-helm.yaml"), "{{ not: yaml");
+    return folder;
+  }
+
+  function failingWorker(): boolean[] {
+    const attempts: boolean[] = [];
+    workerOf("mail", (_, { isLastAttempt }) => {
+      attempts.push(isLastAttempt);
+      throw new RetryableError("BUSY", "busy");
+    });
+    return attempts;
+  }
+
+  test("in the code are ignored with a warning, as with a sidecar", async () => {
+    const attempts = failingWorker();
+    await demandOf("mail", { retry: { maxAttempts: 1 } }).add(1);
+    await environment.advance(minuteMs);
+    expect(attempts.length).toBeGreaterThan(1);
+    expect(warnings.splice(0)).toEqual(["OPTION_IGNORED"]);
+  });
+
+  test("in the code hold for a program that has chosen to run without a sidecar", async () => {
+    const program = new Program();
+    const own = new TestEnvironment(program);
+    program.config.setNoCAMode();
+    const mails = own.run(() => demandOf("mail", { retry: { maxAttempts: 1 } }));
+    own.run(failingWorker);
+    await expect(mails.addAndWait(1)).rejects.toMatchObject({ code: "BUSY" });
+  });
+
+  test("come from the manifests", async () => {
+    const own = new TestEnvironment();
+    const demand = manifest("Demand", "{ retry: { maxAttempts: 2 } }");
+    await own.reset({
+      manifests: folderWith(demand, manifest("Capability", "{ concurrency: 3 }")),
+    });
+    const mails = own.run(() => demandOf("mail"));
+    const attempts = own.run(failingWorker);
+    await mails.add(1);
+    await own.advance(hourMs);
+    expect(attempts).toEqual([false, true]);
+    const allRun = Promise.withResolvers<void>();
+    let running = 0;
+    own.run(() => workerOf("mail", () => (++running === 3 ? allRun.resolve() : allRun.promise)));
+    await mails.addMany([1, 2, 3]);
+    await own.runDue();
+    expect(running).toBe(3);
+  });
+
+  test("are refused if a manifest is wrong or missing", async () => {
+    const own = new TestEnvironment();
+    const refusal = expect.objectContaining({ code: "INVALID_OPTION" });
+    const wrong = folderWith(manifest("Demand", "{ retry: { maxAttempts: -1 } }"));
+    for (const manifests of [wrong, "/nowhere"]) {
+      await expect(own.reset({ manifests })).rejects.toThrow(refusal);
+    }
+    await own.reset({ manifests: folderWith(manifest("Demand", "{}")) });
+    expect(() => own.run(() => demandOf("mial"))).toThrow(refusal);
+    expect(() => own.run(failingWorker)).toThrow(refusal);
+  });
+});
+
 describe("work that does not end fails the test, and not the next one", () => {
   test.for(["an attempt that hangs", "items that add items"])("%s", async (kind) => {
     await environment.reset({ timeoutMs: 50 });
@@ -231,9 +340,10 @@ describe("isolation", () => {
   test("a reset ends the tickets and forgets items and keys, but the objects work on", async () => {
     const attempts = recorderOf("mail");
     const mails = demandOf("mail");
-    const old = mails.addWorkItem("old", { idempotencyKey: "a" });
+    const old = mails.addWorkItem("old", { idempotencyKey: "a", delayMs: 1 });
+    const { outcome } = old;
     await environment.reset({ now: start });
-    expect(await old.outcome).toMatchObject({ system: { code: "SHUTDOWN" } });
+    expect(await outcome).toMatchObject({ system: { code: "SHUTDOWN" } });
     expect(await environment.added(mails)).toEqual([]);
     mails.addWorkItem("new", { idempotencyKey: "a" });
     await environment.runDue();
@@ -243,9 +353,9 @@ describe("isolation", () => {
 
   test("two environments never see each other's items", async () => {
     const results = ["a", "b"].map(async (name) => {
-      const { host } = new TestEnvironment();
-      await using demand = new Demand({ json: "invoice" }, host);
-      await using _worker = new Capability({ json: "invoice" }, () => name, host);
+      const host = new TestEnvironment();
+      await using demand = host.run(() => new Demand({ json: "invoice" }));
+      await using _worker = host.run(() => new Capability({ json: "invoice" }, () => name));
       demand.announce();
       return await Promise.all([1, 2, 3].map((it) => demand.addWorkItem(it).outcome));
     });
@@ -265,7 +375,7 @@ describe("isolation", () => {
   test("a program that has started outside the environment is refused", async () => {
     const [working, withSessions] = [new Program(), new Program()];
     working.config.useSidecar("/nowhere");
-    const hold = working.acquire();
+    const [, hold] = working.openEndpoint(() => undefined);
     onTestFinished(() => hold.release());
     withSessions.addSessions();
     for (const program of [working, withSessions]) {
@@ -280,7 +390,6 @@ describe("isolation", () => {
     const refusal = expect.objectContaining({ code: "INVALID_OPTION" });
     const mails = demandOf("mail");
     mails.addWorkItem(1);
-    expect(() => demandOf("report", { schedules })).toThrow(refusal);
     await expect(environment.reset({ demands: { mail: { schedules } } })).rejects.toThrow(refusal);
     await expect(environment.reset({ now: new Date(Number.NaN) })).rejects.toThrow(refusal);
     const tiers = { shop: { ttl: { idleMs: -1 } } };

@@ -1,13 +1,42 @@
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Config } from "../../../../clients/typescript/config.ts";
 import { Program } from "../../../../clients/typescript/program.ts";
 
 const certificate = "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n";
 const privateKey = "-----BEGIN PRIVATE KEY-----\nAA==\n-----END PRIVATE KEY-----\n";
 
+afterEach(() => void vi.unstubAllEnvs());
+
 describe("CML.Config", () => {
-  test("throws with instructions if it is used before it is set", () => {
-    expect(() => new Config().use()).toThrow(/useSidecar.*setCredentials.*setNoCAMode/);
+  test("throws if it is used with neither a setting nor SPILLWAY_SOCKET", () => {
+    vi.stubEnv("SPILLWAY_SOCKET", "");
+    expect(() => new Config().use()).toThrow(expect.objectContaining({ code: "NOT_CONFIGURED" }));
+  });
+
+  test("uses SPILLWAY_SOCKET only if the program has chosen nothing", () => {
+    vi.stubEnv("SPILLWAY_SOCKET", "/of-environment");
+    const [none, sidecar, embedded] = [new Config(), new Config(), new Config()];
+    sidecar.useSidecar("/own");
+    embedded.setNoCAMode();
+    expect([none.use(), sidecar.use(), embedded.use()]).toMatchObject([
+      { socketPath: "/of-environment" },
+      { socketPath: "/own" },
+      { mode: "embedded" },
+    ]);
+    none.useSidecar("/of-environment");
+  });
+
+  test("can be repeated while it is in use", () => {
+    const config = new Config();
+    for (let round = 0; round < 2; round++) {
+      config.setCredentials({ certificate, privateKey });
+      config.setMulticast("239.1.2.3", { interfaces: ["lo"] });
+      config.setPeers(["10.0.0.1:7700"]);
+      config.setListen("0.0.0.0:7700");
+      config.setLogger({ ...console });
+      config.use();
+    }
+    expect(() => config.setPeers([])).toThrow(expect.objectContaining({ code: "CONFIG_IN_USE" }));
   });
 
   test("accepts development mode", () => {
@@ -16,12 +45,15 @@ describe("CML.Config", () => {
     expect(config.use()).toEqual({ mode: "embedded", multicast: {} });
   });
 
-  test("prefers the sidecar, and ignores other settings when one is set", () => {
+  test("prefers the sidecar, and warns of each other setting", () => {
     const config = new Config();
+    const warnings: string[] = [];
+    config.onWarning(({ code }) => warnings.push(code));
     config.setNoCAMode();
     config.setMulticast("239.1.2.3");
     config.useSidecar("/run/spillway/app.sock");
     expect(config.use()).toEqual({ mode: "sidecar", socketPath: "/run/spillway/app.sock" });
+    expect(warnings).toEqual(["OPTION_IGNORED", "OPTION_IGNORED"]);
   });
 
   test("prefers the development mode to credentials", () => {
@@ -92,9 +124,8 @@ describe("a program", () => {
   test("unlocks its configuration when the last reference is released", async () => {
     const program = new Program();
     program.config.useSidecar("/nowhere");
-    const holds = [program.acquire(), program.acquire()];
-    expect(holds[0]?.backend).toBe(holds[1]?.backend);
-    await holds[0]?.release();
+    const holds = [1, 2].map(() => program.openEndpoint(() => undefined)[1]);
+    expect(holds[0]?.value).toBe(holds[1]?.value);
     await holds[0]?.release();
     expect(() => program.config.useSidecar("/b")).toThrow(/too late/);
     await holds[1]?.release();

@@ -20,7 +20,9 @@ function bytes(value: string): Uint8Array {
 
 function open(work: CapabilityFunction<StringValue, StringValue>, concurrency = 1) {
   const host = new FakeHost();
-  const capability = new Capability({ request: Text, response: Text, concurrency }, work, host);
+  const capability = host.run(
+    () => new Capability({ request: Text, response: Text, concurrency }, work),
+  );
   return { host, capability, link: host.capabilityEndpoints[0] as FakeCapabilityEndpoint };
 }
 
@@ -67,7 +69,9 @@ describe("an attempt", () => {
   test("is rejected when the result does not match the response type", async () => {
     const host = new FakeHost();
     const work = () => ({ value: -1 });
-    await using capability = new Capability({ request: Text, response: Count }, work, host);
+    await using capability = host.run(
+      () => new Capability({ request: Text, response: Count }, work),
+    );
     const [link] = host.capabilityEndpoints;
     await link?.deliver(bytes("a"));
     await eventually(() => expect(link?.settled).toHaveLength(1));
@@ -166,7 +170,7 @@ describe("Capability.close", () => {
     done.resolve(create(Text));
     await closing;
     expect(link.settled).toMatchObject([{ case: "complete" }]);
-    expect([link.closed, link.credit, host.holdCount]).toEqual([true, 0, 0]);
+    expect([link.closed, link.credit, host.isOpen]).toEqual([true, 0, false]);
   });
 
   test("releases running and late items after the grace period, and aborts their signals", async () => {

@@ -4,18 +4,9 @@ import {
   StringValueSchema as Text,
   UInt32ValueSchema as Count,
 } from "@bufbuild/protobuf/wkt";
-import {
-  afterEach,
-  beforeEach,
-  describe,
-  expect,
-  expectTypeOf,
-  onTestFinished,
-  test,
-  vi,
-} from "vitest";
+import { afterEach, beforeEach, describe, expect, expectTypeOf, test } from "vitest";
 import { Demand, type Outcome } from "../../../../../clients/typescript/index.ts";
-import type { WorkItemOptions } from "../../../../../clients/typescript/work/demand.ts";
+import type { WorkItemOptions } from "../../../../../clients/typescript/work/item-options.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { FakeHost, type FakeDemandEndpoint } from "../../../../support/fake-work-backend.ts";
 
@@ -28,7 +19,9 @@ function result(value: string) {
 }
 
 function openDemand(host = new FakeHost()) {
-  const demand = new Demand<StringValue, StringValue>({ request: Text, response: Text }, host);
+  const demand = host.run(
+    () => new Demand<StringValue, StringValue>({ request: Text, response: Text }),
+  );
   const told: { item: string; outcome: Outcome<StringValue>; ticket: string | undefined }[] = [];
   demand.handler(async (item, outcome, { ticket }) => {
     told.push({ item: item.value, outcome, ticket });
@@ -85,13 +78,13 @@ describe("the ticket", () => {
     const refusal = { code: "QUEUE_FULL", message: "10000 items wait; add fewer." };
     link.send({ case: "refused", value: { number: 1n, refusal } });
     expect(await ticket.outcome).toEqual({ run: 0, kind: "system", system: refusal });
-    await expect(ticket.id).rejects.toMatchObject({ code: "ITEM_REFUSED", refusal });
+    await expect(ticket.id).rejects.toMatchObject(refusal);
     expect(told).toMatchObject([{ item: "a", ticket: undefined, outcome: { kind: "system" } }]);
   });
 
   test("of an item that cannot be encoded is refused as INVALID_PAYLOAD", async () => {
     const host = new FakeHost();
-    const demand = new Demand({ request: Count, response: Text }, host);
+    const demand = host.run(() => new Demand({ request: Count, response: Text }));
     demand.announce();
     const ticket = demand.addWorkItem({ value: -1 });
     expect(await ticket.outcome).toMatchObject({ system: { code: "INVALID_PAYLOAD" } });
@@ -119,11 +112,10 @@ describe("the ticket", () => {
 });
 
 describe("the items of a Demand", () => {
-  test("wait for announce(), and are then sent encoded, with their options", async () => {
+  test("are sent encoded, with their options", async () => {
     const { demand, host } = openDemand();
     const options: WorkItemOptions = { priority: 9, idempotencyKey: "k" };
     const ticket = demand.addWorkItem({ value: "a" }, options);
-    demand.announce();
     await ticket.id;
     const [add] = host.demandEndpoints[0]?.adds ?? [];
     expect(fromBinary(Text, add?.request ?? new Uint8Array()).value).toBe("a");
@@ -182,16 +174,6 @@ describe("the items of a Demand", () => {
       { number: 2n, repeat: true, confirmedThrough: 1n },
       { number: 4n, repeat: false, confirmedThrough: 1n },
     ]);
-  });
-
-  test("beyond the local limit are refused as QUEUE_FULL", async () => {
-    const host = new FakeHost();
-    const queue = { maxItems: 2 };
-    const demand = new Demand({ request: Text, response: Text, queue }, host);
-    const tickets = ["a", "b", "c", "d"].map((value) => demand.addWorkItem({ value }));
-    expect(await tickets.at(-1)?.outcome).toMatchObject({ system: { code: "QUEUE_FULL" } });
-    demand.announce();
-    expect(await tickets[0]?.id).toBe("ticket-1");
   });
 });
 
@@ -266,7 +248,7 @@ describe("Demand.close", () => {
     expect(link.closed).toBe(false);
     handled.resolve();
     await closing;
-    expect([link.closed, host.holdCount]).toEqual([true, 0]);
+    expect([link.closed, host.isOpen]).toEqual([true, false]);
   });
 
   test("fails pending items and adds as DEMAND_CLOSED after the grace period", async () => {
@@ -283,33 +265,18 @@ describe("Demand.close", () => {
     expect(told.map(({ item }) => item).sort()).toEqual(["adding", "open"]);
   });
 
-  test("a forgotten announce() causes a NOT_ANNOUNCED warning when items wait", async () => {
-    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
-    onTestFinished(() => void vi.useRealTimers());
-    const { host, demand } = openDemand();
-    demand.addWorkItem({ value: "a" });
-    demand.addWorkItem({ value: "b" });
-    vi.advanceTimersByTime(10_000);
-    expect(host.warnings).toMatchObject([{ code: "NOT_ANNOUNCED" }]);
-    const other = openDemand();
-    other.demand.addWorkItem({ value: "a" });
-    other.demand.announce();
-    vi.advanceTimersByTime(10_000);
-    expect(other.host.warnings).toEqual([]);
-  });
-
-  test("before announce() fails waiting items and rejects `announced`", async () => {
-    const { demand } = openDemand();
-    const ticket = demand.addWorkItem({ value: "a" });
+  test("before the first use refuses later items, and rejects `announced`", async () => {
+    const { demand, host } = openDemand();
     await demand.close();
-    expect(await ticket.outcome).toMatchObject({ system: { code: "DEMAND_CLOSED" } });
+    await expect(demand.add({ value: "a" })).rejects.toMatchObject({ code: "DEMAND_CLOSED" });
     await expect(demand.announced).rejects.toMatchObject({ code: "CLOSED" });
+    expect(host.demandEndpoints).toEqual([]);
   });
 
   test("is called by `await using`", async () => {
     const host = new FakeHost();
     {
-      await using demand = new Demand({ request: Text, response: Text }, host);
+      await using demand = host.run(() => new Demand({ request: Text, response: Text }));
       demand.announce();
     }
     expect(host.demandEndpoints[0]?.closed).toBe(true);

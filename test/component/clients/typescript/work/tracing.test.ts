@@ -47,7 +47,10 @@ async function start(
   await sidecar.start(textNode());
   const host = sidecarHost(sidecar.socketPath);
   const options = { name: "texts", request: Text, response: Text };
-  const [demand, capability] = [new Demand(options, host), new Capability(options, work, host)];
+  const [demand, capability] = [
+    host.run(() => new Demand(options)),
+    host.run(() => new Capability(options, work)),
+  ];
   onTestFinished(async () => {
     await Promise.all([demand.close(), capability.close()]);
     await host.close();

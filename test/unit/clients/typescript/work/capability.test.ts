@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { create } from "@bufbuild/protobuf";
 import { BytesValueSchema, StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -8,7 +9,7 @@ function open(work: unknown, options: object = { json: "mail" }) {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
   const host = new FakeHost();
-  const capability = new Capability(options as never, work as never, host);
+  const capability = host.run(() => new Capability(options as never, work as never));
   const link = host.capabilityEndpoints[0] as FakeCapabilityEndpoint;
   const deliver = () => link.deliver(Buffer.from("json" in options ? "1" : ""));
   const settle = async () => {
@@ -18,6 +19,51 @@ function open(work: unknown, options: object = { json: "mail" }) {
   };
   return { host, capability, link, deliver, settle };
 }
+
+test("each attempt begins in the context in which its Capability was made", async () => {
+  const tenant = new AsyncLocalStorage<string>();
+  const seen: unknown[] = [];
+  const work = () => void (seen.push(tenant.getStore()), tenant.enterWith("of a job"));
+  const { settle } = tenant.run("of the start", () => open(work));
+  for (const name of ["a", "b"]) await tenant.run(name, settle);
+  expect(seen).toEqual(["of the start", "of the start"]);
+});
+
+describe("the slots of a worker", () => {
+  async function slotsOf(options: object, ofManifest: number) {
+    const { host, link } = open(() => 1, { json: "mail", ...options });
+    link.concurrency = ofManifest;
+    await new Promise(setImmediate);
+    return { link, slots: link.credit, warnings: host.warnings.map(({ code }) => code) };
+  }
+
+  test("are those of its manifest, also after a change", async () => {
+    const { link, ...first } = await slotsOf({}, 8);
+    expect(first).toEqual({ slots: 8, warnings: [] });
+    link.send({ case: "concurrency", value: 20 });
+    await new Promise(setImmediate);
+    expect(link.credit).toBe(20);
+  });
+
+  test("can be lowered in the code, and what has no effect there warns", async () => {
+    const warnings = ["OPTION_IGNORED"];
+    expect(await slotsOf({ concurrency: 2 }, 8)).toMatchObject({ slots: 2, warnings: [] });
+    expect(await slotsOf({ concurrency: 20 }, 8)).toMatchObject({ slots: 8, warnings });
+    expect(await slotsOf({ maxDemands: 2 }, 8)).toMatchObject({ slots: 8, warnings });
+  });
+});
+
+test("a new Capability replaces the older one of its name, which finishes its item", async () => {
+  const finished = Promise.withResolvers<string>();
+  const { host, link, deliver } = open(() => finished.promise);
+  await deliver();
+  host.run(() => [new Capability("other", () => 1), new Capability("mail", () => "new")]);
+  finished.resolve("old");
+  while (!link.closed) await new Promise(setImmediate);
+  expect(link.settled).toMatchObject([{ case: "complete" }]);
+  expect(host.capabilityEndpoints.map(({ closed }) => closed)).toEqual([true, false, false]);
+  expect(host.warnings).toMatchObject([{ code: "CAPABILITY_REPLACED" }]);
+});
 
 const cycle: Record<string, unknown> = {};
 cycle["self"] = cycle;

@@ -16,8 +16,8 @@ test.each([
   [{}, /either json/],
   [{ request: Text }, /either json/],
   [{ json: "a", request: Text, response: Text }, /either json/],
-  [{ json: "welcome mail" }, /json is "welcome mail"/],
-  [{ json: true }, /json is true/],
+  [{ json: "welcome mail" }, /"welcome mail"/],
+  [{ json: true }, /is true/],
 ])("options without exactly one valid contract are refused (%#)", (options, message) => {
   expect(() => resolveProgramContract(options as never)).toThrow(message);
 });

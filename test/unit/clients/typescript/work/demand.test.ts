@@ -1,16 +1,23 @@
+import { inspect } from "node:util";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { Demand } from "../../../../../clients/typescript/index.ts";
+import {
+  AddManyError,
+  Demand,
+  type DemandSettingsOptions,
+  ItemError,
+  WorkerError,
+} from "../../../../../clients/typescript/index.ts";
 import { collectGarbage } from "../../../../support/collect-garbage.ts";
 import { type FakeDemandEndpoint, FakeHost } from "../../../../support/fake-work-backend.ts";
 
 const tick = () => new Promise(setImmediate);
 const result = { case: "result", value: Buffer.from("7") } as const;
+const full = { code: "QUEUE_FULL", message: "The queue is full.", retryAfterMs: 500 };
 
-function open() {
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+function open(settings?: DemandSettingsOptions, host = new FakeHost()) {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval"] });
   onTestFinished(() => void vi.useRealTimers());
-  const host = new FakeHost();
-  const demand = new Demand({ json: "mail" }, host);
+  const demand = host.run(() => new Demand("mail", settings));
   demand.announce();
   const link = host.demandEndpoints[0] as FakeDemandEndpoint;
   const reconnect = async () => {
@@ -21,55 +28,281 @@ function open() {
     random.mockRestore();
     await tick();
   };
-  return { demand, link, reconnect };
+  const refuse = (number: number, refusal: { code: string; message?: string } = full) =>
+    link.send({ case: "refused", value: { number: BigInt(number), refusal } });
+  return { host, demand, link, reconnect, refuse };
 }
 
-/**
- * Collects garbage, lets its finalizers run, and collects what they have released. V8 runs one
- * registry in each task, in the order in which they got garbage. So every finalizer of the first
- * collection has run when one of the second has.
- */
-async function collect(): Promise<void> {
-  await tick();
-  for (let round = 0; round < 3; round++) {
-    const finalized = newGarbage();
-    collectGarbage();
-    await finalized;
-  }
-}
-
-const finalizers = new FinalizationRegistry<() => void>((resolve) => resolve());
-const newGarbage = () => new Promise<void>((resolve) => finalizers.register({}, resolve));
-
-test.each([{ delay: 5 }, { uniqueKey: 5 }, { deadlineMs: "5s" }])(
-  "a wrong option of an add is refused by its name: %o",
-  (option) => {
-    const { demand } = open();
-    expect(() => demand.addWorkItem({}, option as never)).toThrow(Object.keys(option)[0]);
-  },
-);
-
-describe("a ticket that the program has dropped", () => {
-  test("holds no memory, unless its outcome is awaited or its cancel retained", async () => {
-    const { demand, link, reconnect } = open();
-    const add = (request = {}) => ({ request, id: demand.addWorkItem(request).id });
-    const dropped = Object.values(add()).map((it) => new WeakRef(it));
-    const awaited = { ...demand.addWorkItem({}) }.outcome.then(({ kind }) => kind);
-    const cancel = Reflect.get(demand.addWorkItem({}), "cancel");
-    await collect();
-    expect(dropped.map((it) => it.deref())).toEqual([undefined, undefined]);
-    await reconnect();
-    expect(link.watched).toEqual(["ticket-2", "ticket-3"]);
-    link.sendOutcome("ticket-2", result);
-    cancel();
-    expect(await awaited).toBe("result");
-    expect(link.cancelled).toEqual(["ticket-3"]);
+describe("add", () => {
+  test("connects at the first use, and resolves only when the queue has the item", async () => {
+    const host = new FakeHost();
+    const demand = host.run(() => new Demand("mail"));
+    expect(host.demandEndpoints).toEqual([]);
+    const onAdded = vi.fn();
+    void demand.add({}).then(onAdded);
+    const link = host.demandEndpoints[0] as FakeDemandEndpoint;
+    link.autoAccept = false;
+    await tick();
+    expect(onAdded).not.toHaveBeenCalled();
+    link.accept(1n);
+    await tick();
+    expect(JSON.stringify(onAdded.mock.calls)).toBe('[[{"id":"ticket-1"}]]');
   });
 
-  test("is still waited for by close, because a queue in the program would lose its item", async () => {
+  test("rejects with the code of the refusal", async () => {
+    const { demand, link, refuse } = open();
+    link.autoAccept = false;
+    const error = demand.add({}).catch((it: unknown) => it);
+    await tick();
+    refuse(1);
+    expect(await error).toBeInstanceOf(ItemError);
+    expect(await error).toMatchObject({ ...full, mayBeAdded: false });
+  });
+
+  test.each([
+    { code: "QUEUE_AWAY", isRepeat: false, mayBeAdded: true },
+    { code: "DRAINING", isRepeat: false, mayBeAdded: false },
+    { code: "CONTRACT_MISMATCH", isRepeat: true, mayBeAdded: true },
+    { code: "QUEUE_FULL", isRepeat: true, mayBeAdded: false },
+  ])("says whether a refused item may exist: %o", async ({ code, isRepeat, mayBeAdded }) => {
+    const { demand, link, refuse, reconnect } = open();
+    link.autoAccept = false;
+    const error = demand.add({}).catch((it: unknown) => it);
+    await tick();
+    if (isRepeat) await reconnect();
+    refuse(1, { code });
+    expect(await error).toMatchObject({ code, mayBeAdded });
+  });
+
+  test("is not limited by the default size of a queue, which only the manifest sets", async () => {
+    const { demand } = open();
+    const items = await Promise.all(Array.from({ length: 10_001 }, (_, at) => demand.add(at)));
+    expect(items.at(-1)?.id).toBe("ticket-10001");
+  });
+
+  test.each([{ delay: 5 }, { uniqueKey: 5 }, { deadlineMs: "5s" }])(
+    "refuses a wrong option by its name: %o",
+    async (option) => {
+      const { demand } = open();
+      await expect(demand.add({}, option as never)).rejects.toThrow(Object.keys(option)[0]);
+      expect(() => demand.addWorkItem({}, option as never)).toThrow(Object.keys(option)[0]);
+    },
+  );
+
+  test("leaves nothing behind in the program or in the sidecar", async () => {
+    const { demand, link, reconnect } = open();
+    const add = async (request = {}) => [request, await demand.add(request)] as object[];
+    const dropped = (await add()).map((it) => new WeakRef(it));
+    await demand.addWorkItem({}).id;
+    await reconnect();
+    collectGarbage();
+    expect(dropped.map((it) => it.deref())).toEqual([undefined, undefined]);
+    expect(link.adds).toMatchObject([{ withoutOutcome: true }, { withoutOutcome: true }]);
+    expect(link.watched).toEqual([]);
+  });
+});
+
+describe("an outcome", () => {
+  test("that is wanted from the start costs no command besides the add", async () => {
     const { demand, link } = open();
-    demand.addWorkItem({});
-    await collect();
+    const all = Promise.all([demand.addAndWait({}), { ...demand.addWorkItem({}) }.outcome]);
+    await tick();
+    for (const ticket of ["ticket-1", "ticket-2"]) link.sendOutcome(ticket, result);
+    expect(await all).toMatchObject([7, { result: 7 }]);
+    expect(link.watched).toEqual([]);
+  });
+
+  test("can be requested later, also while the add is pending, and after a reconnect", async () => {
+    const { demand, link, reconnect } = open();
+    const [item, accepted] = [await demand.add({}), demand.addWorkItem({})];
+    await accepted.id;
+    link.autoAccept = false;
+    const pending = demand.addWorkItem({});
+    await tick();
+    const all = Promise.all([item.result(), accepted.outcome, pending.outcome]);
+    link.accept(3n);
+    await tick();
+    expect(link.watched.splice(0)).toEqual(["ticket-1", "ticket-2", "ticket-3"]);
+    await reconnect();
+    expect(link.watched).toHaveLength(3);
+    for (const ticket of link.watched) link.sendOutcome(ticket, result);
+    expect(await all).toMatchObject([7, { result: 7 }, { result: 7 }]);
+  });
+
+  test("is thrown if it is no result", async () => {
+    const { demand, link } = open();
+    const errors = Promise.all(["a", "b"].map((id) => demand.result(id).catch((it) => it)));
+    await tick();
+    const error = { code: "NO", message: "no", retryable: false, details: "[1]" };
+    link.sendOutcome("a", { case: "error", value: error });
+    link.sendOutcome("b", { case: "system", value: { code: "CANCELLED" } });
+    const [ofWorker, ofQueue] = await errors;
+    expect([ofWorker instanceof WorkerError, ofQueue instanceof WorkerError]).toEqual([
+      true,
+      false,
+    ]);
+    expect(await errors).toMatchObject([{ ...error, details: [1] }, { code: "CANCELLED" }]);
+  });
+
+  test("has one watch, however often its wait is given up", async () => {
+    const { demand, link } = open();
+    for (let round = 0; round < 3; round++) {
+      const waiting = new AbortController();
+      const wait = demand.result("t", { signal: waiting.signal });
+      waiting.abort("enough");
+      await expect(wait).rejects.toBe("enough");
+    }
+    await demand.close();
+    expect(link.watched).toEqual(["t"]);
+  });
+
+  test("is not held up by adds that wait for a full queue", async () => {
+    const { demand, link } = open();
+    link.autoAccept = false;
+    for (let count = 0; count < 2_000; count++) void demand.add(count);
+    await tick();
+    void demand.result("t");
+    await tick();
+    expect(link.watched).toEqual(["t"]);
+  });
+
+  test.each(["x".repeat(513), "\ud800", undefined])("of a visitor's id %#", async (id) => {
+    const { demand, link } = open();
+    const unknown = { code: "UNKNOWN_TICKET" };
+    await expect(demand.result(id as string)).rejects.toMatchObject(unknown);
+    await expect(demand.cancel(id as string)).rejects.toMatchObject(unknown);
+    expect([link.watched, link.lookups]).toEqual([[], []]);
+  });
+
+  test("reaches the handler without its ticket", async () => {
+    const { demand, link } = open();
+    const handler = vi.fn();
+    demand.handler(handler).addWorkItem({ to: "ann" });
+    await tick();
+    link.sendOutcome("ticket-1", result);
+    await tick();
+    expect(handler.mock.calls).toMatchObject([[{ to: "ann" }, { result: 7 }, {}]]);
+  });
+});
+
+describe("addMany", () => {
+  async function* numbers(read: number[], count = Infinity) {
+    for (let number = 0; number < count; number++) yield (read.push(number), number);
+  }
+
+  test("adds an async iterable in order, with the options of each item", async () => {
+    const { demand, link } = open();
+    const items = await demand.addMany(numbers([], 2_500), (_, at) => ({ uniqueKey: `k${at}` }));
+    expect(items.map(({ id }) => id)).toEqual(link.adds.map(({ number }) => `ticket-${number}`));
+    expect(link.adds.map(({ uniqueKey }) => uniqueKey)).toEqual(items.map((_, at) => `k${at}`));
+  });
+
+  test.each([
+    { sizeBytes: 1, ahead: 1_000 },
+    { sizeBytes: 1_048_576, ahead: 8 },
+  ])("reads only one window ahead of the queue: %o", async ({ sizeBytes, ahead }) => {
+    const { demand, link } = open();
+    link.autoAccept = false;
+    let readCount = 0;
+    const endless = { next: () => ({ value: (readCount++, "x".repeat(sizeBytes)) }) };
+    void demand.addMany({ [Symbol.iterator]: () => endless });
+    await tick();
+    expect(readCount).toBe(ahead);
+    link.accept(1n);
+    await tick();
+    expect(readCount).toBe(ahead + 1);
+  });
+
+  test("stops at a refusal, and says of each request what became of it", async () => {
+    const { demand, link, refuse } = open();
+    link.autoAccept = false;
+    const read: number[] = [];
+    const failure = demand.addMany(numbers(read)).catch((it: AddManyError) => it);
+    await tick();
+    refuse(2);
+    refuse(3, { code: "QUEUE_AWAY" });
+    link.autoAccept = true;
+    for (const { number } of link.adds) if (number !== 2n && number !== 3n) link.accept(number);
+    const error = (await failure) as AddManyError;
+    expect(error).toMatchObject({ code: "QUEUE_FULL", readCount: read.length, mayBeAdded: true });
+    expect(error.refused).toMatchObject([{ index: 1, request: 1, error: full }]);
+    expect(error.unknown).toMatchObject([{ index: 2, request: 2 }]);
+    expect(error.added.map(({ index, item }) => [index, item.id])).toEqual(
+      read.filter((it) => it !== 1 && it !== 2).map((it) => [it, `ticket-${it + 1}`]),
+    );
+  });
+
+  test("says what it has added when the iterable throws, and shows no request in a log", async () => {
+    const { demand } = open();
+    const cause = new Error("the database is gone");
+    function* rows() {
+      yield "secret";
+      throw cause;
+    }
+    const error = await demand.addMany(rows()).catch((it: unknown) => it);
+    expect(error).toBeInstanceOf(AddManyError);
+    expect(error).toMatchObject({ code: "ITERATION_FAILED", cause, added: [{ index: 0 }] });
+    const refused = await demand.addMany([{ secret: 1n }]).catch((it: unknown) => it);
+    expect(refused).toMatchObject({ code: "INVALID_PAYLOAD", refused: [{ index: 0 }] });
+    expect(inspect(refused, { depth: 9 })).not.toContain("secret");
+  });
+
+  test("refuses a string, and one key for all items", async () => {
+    const { demand } = open();
+    const invalid = { code: "INVALID_OPTION" };
+    await expect(demand.addMany("abc")).rejects.toMatchObject(invalid);
+    await expect(demand.addMany([1, 2], { uniqueKey: "k" })).rejects.toMatchObject(invalid);
+  });
+});
+
+test("refusals that nobody reads are one warning for each code in a while, with a count", async () => {
+  const { host, demand, link, refuse } = open();
+  link.autoAccept = false;
+  const counts = () =>
+    host.warnings.splice(0).map(({ message }) => /\d+(?= item)/.exec(message)?.[0]);
+  for (let count = 0; count < 8; count++) demand.addWorkItem(count);
+  void demand.addWorkItem("read").outcome;
+  await tick();
+  for (const number of [1, 2, 3, 4, 9]) refuse(number);
+  refuse(5, { code: "DRAINING" });
+  await tick();
+  expect(counts()).toEqual(["1", "1"]);
+  vi.advanceTimersByTime(10_000);
+  expect(counts()).toEqual(["3"]);
+  for (const number of [6, 7, 8]) refuse(number);
+  await demand.close();
+  expect(counts()).toEqual(["3"]);
+});
+
+test("settings in the code warn with a sidecar, and only there", () => {
+  const embedded = new FakeHost("embedded");
+  open({ retry: { maxAttempts: 1 } }, embedded);
+  expect([embedded.warnings, open().host.warnings]).toEqual([[], []]);
+  expect(open({ retry: { maxAttempts: 1 } }).host.warnings).toMatchObject([
+    { code: "OPTION_IGNORED", message: expect.stringContaining("retry") },
+  ]);
+});
+
+describe("close", () => {
+  test("with a sidecar waits for a pending add and a wanted outcome, and for nothing else", async () => {
+    const { demand, link } = open();
+    await demand.add("tomorrow");
+    const wanted = demand.addAndWait("now");
+    await tick();
+    link.autoAccept = false;
+    const pending = demand.add("pending");
+    const closed = demand.close();
+    link.sendOutcome("ticket-2", result);
+    await tick();
+    expect(link.closed).toBe(false);
+    link.accept(3n);
+    await closed;
+    expect([await wanted, (await pending).id]).toEqual([7, "ticket-3"]);
+  });
+
+  test("without a sidecar waits for every item, because the queue ends with it", async () => {
+    const { demand, link } = open({}, new FakeHost("embedded"));
+    await demand.add({});
     const closed = demand.close();
     await tick();
     expect(link.closed).toBe(false);
@@ -77,13 +310,19 @@ describe("a ticket that the program has dropped", () => {
     await closed;
   });
 
-  test("still reaches the handler", async () => {
-    const { demand, link } = open();
-    const handler = vi.fn();
-    demand.handler(handler).addWorkItem({ to: "ann" });
-    await collect();
-    link.sendOutcome("ticket-1", result);
-    expect(handler.mock.calls).toMatchObject([[{ to: "ann" }, { result: 7 }, {}]]);
+  test("leaves the stream, and its whole window, to other objects of the Demand", async () => {
+    const { host, demand, link } = open();
+    const other = host.run(() => new Demand("mail"));
+    Object.assign(link, { window: { windowCommands: 1, windowBytes: 99 }, autoAccept: false });
+    const abandoned = demand.add(1).catch((it: unknown) => it);
+    const added = other.add(2);
+    await tick();
+    await Promise.all([demand.close(), vi.advanceTimersByTimeAsync(25_000)]);
+    expect(await abandoned).toMatchObject({ code: "DEMAND_CLOSED", mayBeAdded: true });
+    link.autoAccept = true;
+    link.accept(1n);
+    expect((await added).id).toBe("ticket-2");
+    expect([host.demandEndpoints.length, link.closed]).toEqual([1, false]);
   });
 });
 
@@ -106,7 +345,7 @@ describe("lookups", () => {
 
   test("fail if the sidecar does not respond, and after close", async () => {
     const { demand } = open();
-    const codeOf = () => demand.lookup("t").catch(({ refusal }) => refusal.code);
+    const codeOf = () => demand.lookup("t").catch(({ code }) => code);
     const unanswered = codeOf();
     await vi.advanceTimersByTimeAsync(20_000);
     const pending = codeOf();

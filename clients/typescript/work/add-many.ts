@@ -1,0 +1,118 @@
+/** Adds the requests of an iterable, and reads it only as fast as the queue accepts them. */
+import { errorMessage } from "../../../runtime/error-message.ts";
+import { apiLimits } from "../../../sidecar/http/limits.ts";
+import { brandError } from "../error-brand.ts";
+import { ItemError, type Refusal } from "./item-error.ts";
+import type { ItemHandle } from "./item-handle.ts";
+import type { Submission } from "./producer.ts";
+
+/** A request of `addMany` that has no item, or may have none. */
+export interface FailedAdd<Req> {
+  /** Its position in the iterable, from 0. */
+  readonly index: number;
+  readonly request: Req;
+  readonly error: ItemError;
+}
+
+/** A request of `addMany` that the queue has accepted. */
+export interface AcceptedAdd<Res> {
+  /** Its position in the iterable, from 0. */
+  readonly index: number;
+  readonly item: ItemHandle<Res>;
+}
+
+/**
+ * `addMany` has stopped. Each request that it has read is in exactly one of the three lists. `code`
+ * is that of the first failure, or `ITERATION_FAILED` if the program's iterable or function threw
+ * `cause`. The lists are getters, so that a logged error shows no requests.
+ */
+export class AddManyError<Req = unknown, Res = unknown> extends ItemError {
+  override readonly name = "AddManyError";
+  readonly #added: readonly AcceptedAdd<Res>[];
+  readonly #failed: readonly FailedAdd<Req>[];
+
+  static {
+    brandError(this, "AddManyError");
+  }
+
+  constructor(first: ItemError, added: AcceptedAdd<Res>[], failed: FailedAdd<Req>[]) {
+    const unknown = failed.filter(({ error }) => error.mayBeAdded).length;
+    const message =
+      `addMany has stopped after ${added.length + failed.length} requests: ${added.length} were ` +
+      `added, ${failed.length - unknown} were refused, and ${unknown} are unknown. ${first.message}`;
+    const { code, retryAfterMs, cause } = first;
+    super({ code, message, retryAfterMs, mayBeAdded: unknown > 0 }, cause ? { cause } : {});
+    this.#added = added;
+    this.#failed = failed;
+  }
+
+  /** The queue has these items. */
+  get added(): readonly AcceptedAdd<Res>[] {
+    return this.#added;
+  }
+
+  /** These were certainly not added. */
+  get refused(): readonly FailedAdd<Req>[] {
+    return this.#failed.filter(({ error }) => !error.mayBeAdded);
+  }
+
+  /** These got no response from the queue, and may have been added. */
+  get unknown(): readonly FailedAdd<Req>[] {
+    return this.#failed.filter(({ error }) => error.mayBeAdded);
+  }
+
+  /** How many requests were read from the iterable. The rest were not sent. */
+  get readCount(): number {
+    return this.#added.length + this.#failed.length;
+  }
+}
+
+/** @throws {AddManyError} when every add that was begun has its response. */
+export async function addMany<Req, Res>(
+  requests: Iterable<Req> | AsyncIterable<Req>,
+  add: (request: Req, index: number) => Submission,
+  handleOf: (id: string) => ItemHandle<Res>,
+): Promise<ItemHandle<Res>[]> {
+  const items: (ItemHandle<Res> | undefined)[] = [];
+  const failed: FailedAdd<Req>[] = [];
+  const pending = { count: 0, bytes: 0, wake: (): void => undefined };
+  const response = () => new Promise<void>((resolve) => (pending.wake = resolve));
+  const start = (request: Req, index: number): void => {
+    const { accepted, sizeBytes } = add(request, index);
+    pending.count += 1;
+    pending.bytes += sizeBytes;
+    void accepted.then((ticket: string | Refusal) => {
+      if (typeof ticket === "string") items[index] = handleOf(ticket);
+      else failed.push({ index, request, error: new ItemError(ticket) });
+      pending.count -= 1;
+      pending.bytes -= sizeBytes;
+      pending.wake();
+    });
+  };
+  let iterationError: ItemError | undefined;
+  try {
+    for await (const request of requests) {
+      const index = items.push(undefined) - 1;
+      try {
+        start(request, index);
+      } catch (cause) {
+        failed.push({ index, request, error: iterationFailed(cause) });
+      }
+      const { windowCommands, windowBytes } = apiLimits;
+      while (pending.count >= windowCommands || pending.bytes >= windowBytes) await response();
+      if (failed.length > 0) break;
+    }
+  } catch (cause) {
+    iterationError = iterationFailed(cause);
+  }
+  while (pending.count > 0) await response();
+  const first = failed.sort((one, other) => one.index - other.index)[0]?.error ?? iterationError;
+  if (first === undefined) return items.filter((item) => item !== undefined);
+  const added = items.flatMap((item, index) => (item === undefined ? [] : [{ index, item }]));
+  throw new AddManyError(first, added, failed);
+}
+
+function iterationFailed(cause: unknown): ItemError {
+  const message = `The requests or their options could not be read: ${errorMessage(cause)}`;
+  return new ItemError({ code: "ITERATION_FAILED", message }, { cause });
+}

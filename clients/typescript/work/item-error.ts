@@ -1,0 +1,59 @@
+/** The errors that a producer gets for its items. */
+import { brandError } from "../error-brand.ts";
+import type { ApplicationError, Outcome, SystemError } from "./outcome.ts";
+
+/** Why a call has ended without a ticket or an outcome. */
+export interface Refusal extends SystemError {
+  readonly mayBeAdded?: boolean;
+  readonly retryAfterMs?: number;
+}
+
+/** An item was refused, has ended without a result, or cannot be reached. Match on `code`. */
+export class ItemError extends Error {
+  override readonly name: string = "ItemError";
+  /** For example `QUEUE_FULL`, `CANCELLED` or `QUEUE_AWAY`. docs/errors.md lists them. */
+  readonly code: string;
+  /**
+   * The add has failed without a response from the queue, so its item may exist. Repeat such an add
+   * only with an `idempotencyKey`.
+   */
+  readonly mayBeAdded: boolean;
+  /** How long to wait before the call is repeated, in ms, if the queue has said so. */
+  readonly retryAfterMs: number | undefined;
+
+  static {
+    brandError(this, "ItemError");
+  }
+
+  constructor({ code, message, mayBeAdded, retryAfterMs }: Refusal, options?: ErrorOptions) {
+    super(message, options);
+    this.code = code;
+    this.mayBeAdded = mayBeAdded ?? false;
+    this.retryAfterMs = retryAfterMs || undefined;
+  }
+}
+
+/** The worker has rejected the item, or its last attempt has failed. `code` is the worker's. */
+export class WorkerError extends ItemError {
+  override readonly name = "WorkerError";
+  /** True if all attempts failed, false if the worker rejected the item. */
+  readonly retryable: boolean;
+  /** The `details` of the worker's error. Undefined if it had none. */
+  readonly details: unknown;
+
+  static {
+    brandError(this, "WorkerError");
+  }
+
+  constructor(error: ApplicationError) {
+    super(error);
+    this.retryable = error.retryable;
+    this.details = error.details;
+  }
+}
+
+/** @throws {ItemError} unless the outcome is a result. */
+export function resultOf<Res>(outcome: Outcome<Res>): Res {
+  if (outcome.kind === "result") return outcome.result;
+  throw outcome.kind === "error" ? new WorkerError(outcome.error) : new ItemError(outcome.system);
+}
