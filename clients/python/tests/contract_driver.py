@@ -97,7 +97,7 @@ async def outcome(ticket: str) -> Any:
 
 
 async def cancel(ticket: str) -> None:
-    tickets[ticket].cancel()
+    await tickets[ticket].cancel()
 
 
 async def respond(call: Any) -> None:

@@ -1,6 +1,7 @@
 """What a test does with its Demand and its Capability."""
 
 import asyncio
+import json
 import os
 import socket
 import subprocess
@@ -88,12 +89,11 @@ class Rig:
 
     def demand(self, contract: spillway.Contract | None = None, **options: Any) -> spillway.Demand:
         options.setdefault("socket", self.producer_socket)
-        demand = spillway.Demand(self.name, contract or spillway.JsonContract(self.name), **options)
+        demand = spillway.Demand(self.name, contract, **options)
         return self.stack.enter_context(demand)
 
     def async_demand(self) -> spillway.AsyncDemand:
-        contract = spillway.JsonContract(self.name)
-        return spillway.AsyncDemand(self.name, contract, socket=self.producer_socket)
+        return spillway.AsyncDemand(self.name, socket=self.producer_socket)
 
     def work(
         self,
@@ -103,12 +103,11 @@ class Rig:
         socket: str | None = None,
         concurrency: int | None = None,
         middleware: Any = None,
-    ) -> None:
+    ) -> spillway.Worker:
         """Runs a worker in this process."""
         worker = spillway.Worker(
             socket=socket or self.worker_socket, grace_seconds=0, middleware=middleware
         )
-        contract = contract or spillway.JsonContract(self.name)
         worker.capability(self.name, contract, concurrency=concurrency)(function)
         stop = threading.Event()
 
@@ -122,6 +121,17 @@ class Rig:
         thread.start()
         self.stack.callback(thread.join)
         self.stack.callback(stop.set)
+        return worker
+
+    def set_concurrency(self, concurrency: int) -> None:
+        """Changes the Capability's manifest."""
+        file, draft = self.folder / "resources.yaml", self.folder / "resources.draft"
+        resources = [json.loads(text) for text in file.read_text().split("\n---\n")]
+        for it in resources:
+            if (it["kind"], it["metadata"]["name"]) == ("Capability", self.name):
+                it["spec"]["concurrency"] = concurrency
+        draft.write_text("\n---\n".join(map(json.dumps, resources)))
+        draft.replace(file)
 
     def program(self, socket: str, source: str, without: str = "") -> "subprocess.Popen[str]":
         """Runs a program that has `spillway`, `NAME` and `CONTRACT`, and lacks a module."""

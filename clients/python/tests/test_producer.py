@@ -1,7 +1,6 @@
 import asyncio
 import gc
 import threading
-import weakref
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta
 from functools import partial
@@ -10,10 +9,10 @@ from typing import Any
 
 import pytest
 from google.protobuf.wrappers_pb2 import BytesValue, Int32Value, StringValue
-from rig import WAIT_SECONDS, Rig, eventually
+from rig import Rig, eventually
 
 import spillway
-from spillway import AddManyError, SpillwayError, _producer, _stream
+from spillway import SpillwayError, _producer, _stream
 from spillway._grpc import Call
 
 
@@ -138,85 +137,9 @@ def test_an_add_to_a_full_queue_says_that_it_waits_and_ends_with_its_task(
             await asyncio.to_thread(eventually, lambda: "overflow: Wait" in caplog.text)
             waiting.cancel()
             await asyncio.wait([waiting])
-            first.cancel()
+            await first.cancel()
             # No worker runs, so there is space only if both items were cancelled.
             await demand.add(3)
-
-    asyncio.run(main())
-
-
-@pytest.mark.demand(queue={"maxItems": 100, "overflow": "Wait"})
-def test_add_many_keeps_the_order_of_more_items_than_the_window(rig: Rig) -> None:
-    seen: list[int] = []
-
-    def work(number: int) -> int:
-        seen.append(number)
-        return number
-
-    rig.work(work, concurrency=1)
-    demand = rig.demand()
-    assert demand.add_many([]) == []
-    eventually(lambda: demand._producer()._is_open)
-    numbers = list(range(demand._producer()._window.window_commands + 50))
-    tickets = demand.add_many(iter(numbers))
-    assert all(ticket.id for ticket in tickets)
-    assert [ticket.result() for ticket in tickets] == seen == numbers
-
-
-@pytest.mark.demand(queue={"maxItems": 2})
-@pytest.mark.parametrize("is_async", [False, True])
-def test_add_many_tells_which_items_were_refused_and_the_others_continue(
-    rig: Rig, is_async: bool
-) -> None:
-    demand: Any = rig.async_demand() if is_async else rig.demand()
-    rig.stack.callback(demand._close, 0)
-    finish: Any = asyncio.run if is_async else echo
-    requests = ["first", {"no JSON"}, "urgent", "second", "third"]
-    with pytest.raises(AddManyError, match=r"^INVALID_PAYLOAD: 3 of 5") as raised:
-        finish(demand.add_many(requests, each=lambda it: {"priority": 10 * (it == "urgent")}))
-    rig.work(echo)
-    assert [
-        it.code if isinstance(it, SpillwayError) else finish(it.result())
-        for it in raised.value.results
-    ] == ["first", "INVALID_PAYLOAD", "INVALID_ARGUMENT", "second", "QUEUE_FULL"]
-
-
-def test_the_options_of_one_item_override_those_of_add_many(rig: Rig) -> None:
-    demand = rig.demand()
-    own: dict[str, spillway.AddOptions] = {"low": {"priority": 1}, "common": {}}
-    tickets = [
-        demand.add("default"),
-        *demand.add_many(own.keys(), each=own.__getitem__, priority=9),
-    ]
-    seen: list[str] = []
-    rig.work(seen.append, concurrency=1)
-    for ticket in tickets:
-        ticket.result()
-    assert seen == ["common", "default", "low"]
-
-
-@pytest.mark.demand(queue={"maxItems": 1})
-def test_add_many_adds_nothing_if_it_cannot_read_its_requests(rig: Rig) -> None:
-    demand = rig.demand()
-    with pytest.raises(ZeroDivisionError):
-        demand.add_many(1 / number for number in (1, 0))
-    for one_request in ("text", {"to": "ada"}):
-        with pytest.raises(TypeError):
-            demand.add_many(one_request)
-    demand.add("the only one")
-
-
-@pytest.mark.demand(queue={"maxItems": 2, "overflow": "Wait"})
-def test_cancelling_add_many_cancels_its_accepted_and_its_waiting_items(rig: Rig) -> None:
-    async def main() -> None:
-        async with rig.async_demand() as demand:
-            adding = asyncio.create_task(demand.add_many(range(4)))
-            unanswered = demand._producer()._unanswered
-            await asyncio.to_thread(eventually, lambda: len(unanswered) == 2)
-            adding.cancel()
-            await asyncio.wait([adding])
-            # No worker runs, so there is space only if all four were cancelled.
-            await demand.add_many(range(2))
 
     asyncio.run(main())
 
@@ -228,13 +151,12 @@ def test_an_add_whose_response_was_lost_is_not_doubled_and_tickets_survive(rig: 
     proxy.drops_responses = True
     seen: list[str] = []
     rig.work(seen.append, concurrency=1)
-    with ThreadPoolExecutor(1) as pool:
+    with ThreadPoolExecutor(2) as pool:
         unanswered = pool.submit(demand.add, "unanswered")
-        eventually(lambda: "unanswered" in seen)
-        proxy.refuses = True
+        cancelling = pool.submit(cancelled.cancel)
+        eventually(lambda: "unanswered" in seen and demand._producer()._sent_lookups)
         proxy.cut()
-        cancelled.cancel()
-        proxy.refuses = False
+        assert cancelling.result()
         unanswered.result().result()
     earlier.result()
     demand.add("last").result()
@@ -330,19 +252,6 @@ def test_giving_up_on_an_add_cancels_no_item_that_another_add_shares(rig: Rig, k
     asyncio.run(main())
 
 
-def test_a_dropped_ticket_holds_no_memory_but_close_waits_for_its_item(rig: Rig) -> None:
-    demand = rig.demand()
-    entries = [weakref.ref(it._entry) for it in demand.add_many(range(20))]
-    kept = demand.add("kept")
-    eventually(lambda: not any(entry() for entry in entries))
-    kept.cancel()
-    kept.outcome()
-    seen: list[int] = []
-    rig.work(seen.append)
-    demand.close(WAIT_SECONDS)
-    assert len(seen) == 20
-
-
 def test_a_task_that_only_its_ticket_refers_to_gets_the_result(rig: Rig) -> None:
     async def main() -> None:
         async with rig.async_demand() as demand:
@@ -395,6 +304,7 @@ def test_a_wrong_option_is_refused_by_its_name(rig: Rig) -> None:
                 "idempotency_key": [7, "\ud800"],
                 "ordering_key": ["", "k" * 257],
                 "traceparent": [7],
+                "watch": ["yes"],
             },
         ),
         (partial(demand.add_many, [None]), {"each": [{}], "unique_key": [7]}),

@@ -6,6 +6,7 @@ import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import Any
 
 import pytest
@@ -78,6 +79,55 @@ def test_a_failure_is_raised_after_the_other_items_and_tried_again(
     assert orders.lookup(flaky.id) is None
     with pytest.raises(spillway.WorkerError, match="BAD"):
         bad.result()
+
+
+def test_the_last_attempt_makes_an_item_dead(environment: Environment) -> None:
+    def send(_: None) -> None:
+        raise ConnectionError(spillway.current_attempt().is_last_attempt)
+
+    environment.workers.append(worker_of(MAIL, send))
+    environment.max_attempts = 2
+    ticket = mails.add(None)
+    for is_last in ("False", "True"):
+        with pytest.raises(ConnectionError, match=is_last):
+            environment.run()
+    with pytest.raises(spillway.WorkerError, match="ConnectionError"):
+        ticket.result()
+
+
+def test_calls_by_id_work_as_with_a_sidecar(environment: Environment) -> None:
+    environment.workers.append(worker_of(MAIL, str.upper))
+    done, cancelled = mails.add("a").id, mails.add("b").id
+    assert (mails.result(done), mails.add_and_wait("c")) == ("A", "C")
+    assert [mails.cancel(it) for it in (done, cancelled, cancelled)] == [False, True, True]
+    for call in (orders.result, orders.cancel):
+        with pytest.raises(spillway.SpillwayError, match="UNKNOWN_TICKET"):
+            call(done)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize("runs_async", [False, True])
+def test_functions_begin_in_the_context_of_their_registration(
+    environment: Environment, is_async: bool, runs_async: bool
+) -> None:
+    tenant: ContextVar[str] = ContextVar("tenant")
+    seen: list[str] = []
+
+    def note(_: object) -> None:
+        seen.append(tenant.get())
+        tenant.set("another job")
+
+    async def note_async(value: object) -> None:
+        note(value)
+
+    tenant.set("registration")
+    function = note_async if is_async else note
+    environment.workers.append(worker_of(MAIL, function))
+    demand = spillway.Demand("mails", MAIL, on_outcome=function)
+    tenant.set("test")
+    demand.add_many([1, 2])
+    asyncio.run(environment.run_async()) if runs_async else environment.run()
+    assert seen == ["registration"] * 4
 
 
 def test_a_function_can_wait_for_another_item(environment: Environment) -> None:
@@ -154,7 +204,7 @@ def test_async_functions_run_in_the_loop_of_the_test(environment: Environment) -
         await asyncio.sleep(0)
         mail, order = await async_mails.add(1), orders.add(1)
         await environment.run_async()
-        assert mail.done() and await mail.result() and order.result()
+        assert await mail.done() and await mail.result() and order.result()
         assert not serving.done()
 
     asyncio.run(main())

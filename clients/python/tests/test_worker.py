@@ -3,6 +3,7 @@ import json
 import signal
 import threading
 from collections.abc import Callable
+from contextvars import ContextVar
 from decimal import Decimal
 from functools import partial, wraps
 from queue import SimpleQueue
@@ -77,6 +78,62 @@ def test_the_manifest_sets_how_many_items_run_at_once(rig: Rig) -> None:
     demand = rig.demand()
     tickets = [demand.add(None) for _ in range(8)]
     assert sorted(ticket.result() for ticket in tickets) == list(range(8))
+
+
+def test_a_worker_follows_a_change_of_the_manifest(rig: Rig) -> None:
+    together = threading.Barrier(12, timeout=WAIT_SECONDS)
+    rig.work(lambda _: together.wait())
+    tickets = rig.demand().add_many([None] * 12)
+    eventually(lambda: together.n_waiting == 8)
+    rig.set_concurrency(12)
+    assert sorted(ticket.result() for ticket in tickets) == list(range(12))
+
+
+@pytest.mark.parametrize("concurrency", [8, 9])
+def test_a_concurrency_above_the_manifests_warns(
+    rig: Rig, caplog: pytest.LogCaptureFixture, concurrency: int
+) -> None:
+    rig.work(lambda _: None, concurrency=concurrency)
+    rig.demand().add_and_wait(None)
+    assert ("concurrency" in caplog.text) == (concurrency > 8)
+
+
+def test_a_function_that_is_registered_too_late_warns(
+    rig: Rig, caplog: pytest.LogCaptureFixture
+) -> None:
+    worker = rig.work(lambda _: None)
+    rig.demand().add_and_wait(None)
+    worker.capability("too-late")(print)
+    assert "too-late" in caplog.text
+
+
+def test_an_attempt_knows_that_it_is_the_last(rig: Rig) -> None:
+    seen: list[bool] = []
+
+    def work(_: None) -> None:
+        seen.append(current_attempt().is_last_attempt)
+        raise RetryableError("LATER", "not now")
+
+    rig.work(work)
+    rig.demand().add(None).outcome()
+    assert seen == [False, True]
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_each_attempt_begins_in_the_context_of_the_registration(rig: Rig, is_async: bool) -> None:
+    tenant: ContextVar[str] = ContextVar("tenant")
+
+    def work(own: str) -> str:
+        found = tenant.get()
+        tenant.set(own)
+        return found
+
+    async def work_async(own: str) -> str:
+        return work(own)
+
+    tenant.set("registration")
+    rig.work(work_async if is_async else work, concurrency=1)
+    assert [it.result() for it in rig.demand().add_many(["a", "b"])] == ["registration"] * 2
 
 
 def test_a_plain_function_reports_progress_and_sees_a_cancellation(rig: Rig) -> None:

@@ -54,8 +54,7 @@ async def run_tasks(demand, in_flight, until):
 
     async def repeat():
         while (added_at := time.perf_counter()) < until:
-            ticket = await demand.add(PAYLOAD)
-            assert await ticket.result() == PAYLOAD
+            assert await demand.add_and_wait(PAYLOAD) == PAYLOAD
             trips.append(time.perf_counter() - added_at)
 
     await asyncio.gather(*(repeat() for _ in range(in_flight)))
@@ -107,12 +106,12 @@ def run_spillway():
         demand = spillway.Demand("work", contract, socket=producer_socket)
 
         def call_all(payloads):
-            return [ticket.result() for ticket in demand.add_many(payloads)]
+            return [ticket.result() for ticket in demand.add_many(payloads, watch=True)]
 
         if system.endswith("add_many"):
             produce(lambda *plan: run_batches(call_all, *plan))
         else:
-            produce(lambda *plan: run_plain(lambda: demand.add(PAYLOAD).result, *plan))
+            produce(lambda *plan: run_plain(lambda: demand.add(PAYLOAD, watch=True).result, *plan))
 
 
 def run_celery():

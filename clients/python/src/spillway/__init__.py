@@ -15,10 +15,19 @@ from spillway._demand import (
     Outcome,
     Ticket,
 )
-from spillway._errors import AddManyError, RejectError, RetryableError, SpillwayError, WorkerError
+from spillway._errors import (
+    AcceptedAdd,
+    AddManyError,
+    FailedAdd,
+    RejectError,
+    RetryableError,
+    SpillwayError,
+    WorkerError,
+)
 from spillway._worker import Attempt, Worker, current_attempt
 
 __all__ = [
+    "AcceptedAdd",
     "AddManyError",
     "AddOptions",
     "AsyncDemand",
@@ -26,6 +35,7 @@ __all__ = [
     "Attempt",
     "Contract",
     "Demand",
+    "FailedAdd",
     "ItemStatus",
     "JsonContract",
     "Outcome",

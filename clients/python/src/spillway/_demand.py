@@ -1,19 +1,20 @@
 """What a producer uses: Demands, tickets and outcomes."""
 
 import asyncio
-import atexit
 import re
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+import time
+from collections.abc import AsyncIterable, Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from contextvars import copy_context
 from dataclasses import dataclass, field
 from datetime import datetime
 from numbers import Integral
 from typing import Any, ClassVar, Generic, Self, TypedDict, TypeVar, Unpack, cast
 
-from spillway._contract import Contract, Request, Result
+from spillway._batch import Batch
+from spillway._contract import Contract, JsonContract, Request, Result
 from spillway._errors import (
-    AddManyError,
     SpillwayError,
     check_option,
     check_seconds,
@@ -29,7 +30,7 @@ from spillway.app.v1 import work_pb2 as pb
 
 
 class AddOptions(TypedDict, total=False):
-    """The keyword arguments of `add` and `add_many`. None is the same as leaving one out.
+    """The keyword arguments of an add. None is the same as leaving one out.
 
     Each key works within one queue: by default that of the whole Demand, and with `Memory` or
     `Disk` that of this pod.
@@ -55,6 +56,9 @@ class AddOptions(TypedDict, total=False):
     than its delay."""
     traceparent: str | None
     """W3C trace context for the worker. Default: that of the current OpenTelemetry span."""
+    watch: bool | None
+    """Requests the outcome with the add, so it reaches the ticket even if the queue does not retain
+    it for long enough. The sidecars need memory for that until the item ends. Default: False."""
 
 
 @dataclass(frozen=True)
@@ -114,52 +118,51 @@ def _read_outcome(sent: pb.Outcome, decode: Callable[[bytes], Result]) -> Outcom
             error = decode_error(sent.error)
         case _:
             error = SpillwayError(sent.system.code, sent.system.message)
+    if error is not None:
+        error.may_be_added = True
     return Outcome(sent.ticket, sent.run, sent.provider or None, error, value)
 
 
 class _Ticket(Generic[Result]):
-    def __init__(self, demand: "_Demand[Any, Result]", producer: Producer, entry: Entry) -> None:
-        self._demand, self._producer, self._entry = demand, producer, entry
+    def __init__(
+        self,
+        demand: "_Demand[Any, Result]",
+        producer: Producer,
+        id: str,
+        entry: Entry | None = None,
+    ) -> None:
+        self._demand, self._producer, self._id = demand, producer, id
+        self._entry = entry if entry and entry.is_watched else None
 
     @property
     def id(self) -> str:
-        """Names the item, also in the HTTP interface and in `spillway explain`."""
-        return self._entry.ticket
+        """Names the item at every pod, also in the HTTP interface and in `spillway explain`."""
+        return self._id
 
-    def done(self) -> bool:
-        """Returns whether the outcome has arrived."""
-        return not self._is_open()
+    def _has_outcome(self) -> bool:
+        return self._entry is not None and isinstance(self._entry.end, pb.Outcome)
 
-    def cancel(self) -> None:
-        """Cancels the item, without waiting. If that came in time, it ends with `CANCELLED`."""
-        if self._is_open():
-            self._producer.cancel(self._entry)
-
-    def _is_open(self) -> bool:
-        """Returns whether the outcome is missing. A forked child then watches for it itself."""
-        if not self._entry.has_ended() and self._producer.is_inherited():
+    def _watch(self) -> Entry:
+        """Returns the entry that gets the outcome. A forked child watches on its own stream."""
+        if self._entry and self._entry.has_ended():
+            return self._entry
+        if self._producer.is_inherited():
             if self._demand._opening.name:
                 advice = "Only one process can use a producer_name. Use the ticket there."
                 raise forked_error("The ticket", advice)
-            producer = self._demand._producer()
-            with self._demand._lock():
-                if self._producer is not producer:
-                    entry = Entry(None, 0)
-                    entry.ticket = self.id
-                    producer.add([entry])
-                    self._entry, self._producer = entry, producer
-        return not self._entry.has_ended()
+            self._producer = self._demand._producer()
+        self._entry = entry = self._producer.watch(self.id, self._entry)
+        return entry
 
-    def _outcome(self) -> Outcome[Result]:
+    def _outcome(self, entry: Entry) -> Outcome[Result]:
         self._demand._after_call()
-        end = self._entry.end
-        if isinstance(end, pb.Outcome):
-            return _read_outcome(end, self._demand._contract.decode_result)
-        return Outcome(self.id, 0, None, end)
+        if isinstance(entry.end, pb.Outcome):
+            return _read_outcome(entry.end, self._demand._contract.decode_result)
+        return Outcome(self.id, 0, None, entry.end)
 
 
 class Ticket(_Ticket[Result]):
-    """An item that the queue has accepted. You need not wait for it."""
+    """An item that the queue has accepted. Nobody watches it until you ask for its outcome."""
 
     def result(self, timeout: float | None = None) -> Result:
         """Waits for the result, for at most `timeout` seconds.
@@ -168,20 +171,27 @@ class Ticket(_Ticket[Result]):
 
         Raises:
             WorkerError: The worker rejected the item, or its last attempt failed.
-            SpillwayError: For example `CANCELLED`, `DEADLINE_EXCEEDED` or `QUEUE_LOST`.
+            SpillwayError: For example `CANCELLED`, `DEADLINE_EXCEEDED` or `QUEUE_LOST`. It is
+                `OUTCOME_DROPPED` if the first wait began after the Demand's `retention`.
             TimeoutError: The item continues, and you can wait again.
         """
         return self.outcome(timeout).result()
 
     def outcome(self, timeout: float | None = None) -> Outcome[Result]:
         """Waits like `result`, but raises only `TimeoutError`."""
-        is_valid = timeout is None or isinstance(timeout, int | float)
-        check_option("timeout", timeout, is_valid, "a number of seconds, or None")
-        if self._is_open() and not self._producer.wait(self._entry, self._entry.has_ended, timeout):
-            raise TimeoutError(
-                f"No outcome after {timeout} s. `spillway explain {self.id}` says why."
-            )
-        return self._outcome()
+        _check_timeout(timeout)
+        entry = self._watch()
+        if not (entry.has_ended() or self._producer.wait(entry, entry.has_ended, timeout)):
+            raise TimeoutError(f"No outcome came in time. `spillway explain {self.id}` says why.")
+        return self._outcome(entry)
+
+    def done(self) -> bool:
+        """Returns whether the item has ended. It asks the queue, and raises like `lookup`."""
+        return self._has_outcome() or _has_ended(self._demand._ask(self.id))
+
+    def cancel(self) -> bool:
+        """Cancels the item like `Demand.cancel`."""
+        return _is_cancelled(self._demand._ask(self.id, cancels=True))
 
 
 class AsyncTicket(_Ticket[Result]):
@@ -193,13 +203,52 @@ class AsyncTicket(_Ticket[Result]):
 
     async def outcome(self) -> Outcome[Result]:
         """Waits for the end of the item, and does not raise its error."""
-        if self._is_open():
-            await self._producer.wait_async(self._entry, self._entry.has_ended)
-        return self._outcome()
+        if not (entry := self._watch()).has_ended():
+            await self._producer.wait_async(entry, entry.has_ended)
+        return self._outcome(entry)
+
+    async def done(self) -> bool:
+        """Returns whether the item has ended, like `Ticket.done`."""
+        return self._has_outcome() or _has_ended(await self._demand._ask_async(self.id))
+
+    async def cancel(self) -> bool:
+        """Cancels the item like `Demand.cancel`."""
+        return _is_cancelled(await self._demand._ask_async(self.id, cancels=True))
+
+
+def _item_of(lookup: Lookup, *absent_codes: str) -> pb.ItemStatus | None:
+    """Returns None for a refusal with one of the codes, and raises any other."""
+    if not isinstance(lookup.response, SpillwayError):
+        return lookup.response
+    if lookup.response.code in absent_codes:
+        return None
+    raise lookup.response
+
+
+def _has_ended(lookup: Lookup) -> bool:
+    item = _item_of(lookup, "UNKNOWN_TICKET", "OUTCOME_DROPPED", "QUEUE_LOST")
+    return item is None or item.HasField("outcome")
+
+
+def _is_cancelled(lookup: Lookup) -> bool:
+    return _item_of(lookup, "ALREADY_ENDED", "OUTCOME_DROPPED") is not None
+
+
+def _safe_id(id: str) -> str:
+    """Ids come from visitors, and an overlong one would end the stream for all items."""
+    check_option("id", id, isinstance(id, str), "the id of a ticket")
+    return cut(id, 512)
+
+
+def _check_timeout(timeout: float | None) -> None:
+    is_valid = timeout is None or isinstance(timeout, int | float)
+    check_option("timeout", timeout, is_valid, "a number of seconds, or None")
 
 
 def _check_add_options(options: Mapping[str, object]) -> None:
     """Refuses what protobuf would refuse without a name. The sidecar checks the rest."""
+    if unknown := options.keys() - AddOptions.__optional_keys__:
+        raise TypeError(f"An add has no option {unknown.pop()!r}")
     try:
         for name, value in options.items():
             if value is None:
@@ -210,6 +259,8 @@ def _check_add_options(options: Mapping[str, object]) -> None:
             elif name.endswith("_key") or name == "traceparent":
                 is_text = isinstance(value, str) and not _SURROGATE.search(value)
                 check_option(name, value, is_text, "a string of valid Unicode")
+            elif name == "watch":
+                check_option(name, value, isinstance(value, bool), "True or False")
     except ValueError as cause:
         raise SpillwayError("INVALID_ARGUMENT", f"An option is not valid: {cause}.") from None
 
@@ -231,20 +282,21 @@ class _Demand(Generic[Request, Result]):
     def __init__(
         self,
         name: str,
-        contract: Contract[Request, Result],
+        contract: Contract[Request, Result] | None = None,
         *,
         socket: str | None = None,
         on_outcome: Callable[[Outcome[Result]], object] | None = None,
         producer_name: str | None = None,
     ) -> None:
-        """Connects at the first add, or at once if it has a `producer_name`.
+        """Connects at its first use, or at once if it has a `producer_name`.
 
         Args:
             name: The name of the Demand's manifest.
-            contract: The same contract as in the manifest.
+            contract: The same contract as in the manifest. Default: `JsonContract(name)`.
             socket: The path of the sidecar's socket. Default: `SPILLWAY_SOCKET`.
-            on_outcome: Gets each outcome, one at a time, in a thread. If it is asynchronous, it
-                runs in the event loop that uses an `AsyncDemand`, or else in one of its own.
+            on_outcome: Gets the outcome of each add, one at a time, in a thread, and in a fresh
+                copy of the present `contextvars`. If it is asynchronous, it runs in the event loop
+                that uses an `AsyncDemand`, or else in one of its own.
             producer_name: With it, `on_outcome` also gets the outcomes for which it has not
                 returned in an earlier process with this name. It may get one twice. Only one
                 process at a time can use a name.
@@ -252,11 +304,13 @@ class _Demand(Generic[Request, Result]):
         if producer_name and on_outcome is None:
             raise TypeError("producer_name needs on_outcome, which gets the outcomes")
         check_connection(name, contract, socket)
+        contract = contract or JsonContract(name)
         check_option("on_outcome", on_outcome, not on_outcome or callable(on_outcome), "callable")
         is_name = isinstance(producer_name, str | None)
         check_option("producer_name", producer_name, is_name, "a string")
         self.name = name
         self._contract, self._socket, self._on_outcome = contract, socket, on_outcome
+        self._context = copy_context()
         self._opening = pb.OpenProducer(
             demand=name, contract=contract.description, name=producer_name
         )
@@ -282,8 +336,14 @@ class _Demand(Generic[Request, Result]):
                 with suppress(RuntimeError):  # No loop is running.
                     loop = asyncio.get_running_loop() if isinstance(self, AsyncDemand) else None
                 socket = socket_path(self._socket)
-                self._producers[process] = Producer(socket, self._opening, handler, loop)
-                atexit.register(self._close, 0)
+                self._producers[process] = Producer(
+                    socket,
+                    self._opening,
+                    owner=self,
+                    handler=handler,
+                    context=self._context,
+                    loop=loop,
+                )
             return self._producers[process]
 
     def _after_call(self) -> None:
@@ -302,23 +362,26 @@ class _Demand(Generic[Request, Result]):
         with self._lock():
             self._is_closed = True
             producer = self._producers.pop(this_process(), None)
-        atexit.unregister(self._close)
         if producer is not None:
             producer.close(grace_seconds)
 
-    def _start_lookup(self, ticket: str) -> tuple[Producer, Lookup]:
-        check_option("ticket", ticket, isinstance(ticket, str), "the id of a ticket")
-        # Tickets come from visitors, and an oversized message would end the stream for all items.
-        producer, lookup = self._producer(), Lookup(cut(ticket, 512))
+    def _ask(self, id: str, *, cancels: bool = False) -> Lookup:
+        producer, lookup = self._producer(), Lookup(_safe_id(id), cancels=cancels)
         producer.look_up(lookup)
-        return producer, lookup
+        producer.wait(lookup, lookup.has_ended, None)
+        self._after_call()
+        return lookup
+
+    async def _ask_async(self, id: str, *, cancels: bool = False) -> Lookup:
+        producer, lookup = self._producer(), Lookup(_safe_id(id), cancels=cancels)
+        producer.look_up(lookup)
+        await producer.wait_async(lookup, lookup.has_ended)
+        self._after_call()
+        return lookup
 
     def _status(self, lookup: Lookup) -> ItemStatus[Result] | None:
-        self._after_call()
-        if not isinstance(item := lookup.response, pb.ItemStatus):
-            if item is None or item.code in ("UNKNOWN_TICKET", "OUTCOME_DROPPED"):
-                return None
-            raise item
+        if (item := _item_of(lookup, "UNKNOWN_TICKET", "OUTCOME_DROPPED")) is None:
+            return None
         decode = self._contract.decode_result
         outcome = _read_outcome(item.outcome, decode) if item.HasField("outcome") else None
         progress = item.progress or None
@@ -329,7 +392,9 @@ class _Demand(Generic[Request, Result]):
         """Sends an add. The block waits for its response."""
         with span("send", self.name, _pop_traceparent(options)) as traced:
             entry = self._entry(request, options, traced.traceparent)
-            with self._sending([entry]) as producer:
+            producer = self._producer()
+            with self._sending(producer, lambda: [entry]):
+                producer.add(entry)
                 yield producer, entry
             if not entry.ticket:
                 raise cast(SpillwayError, entry.end)
@@ -338,56 +403,54 @@ class _Demand(Generic[Request, Result]):
     @contextmanager
     def _adding_many(
         self,
-        requests: Iterable[Request],
+        requests: object,
         each: Callable[[Request], AddOptions] | None,
         options: AddOptions,
         ticket_class: type[_AnyTicket],
-    ) -> Iterator[list[_AnyTicket]]:
-        """Sends adds. The block waits for their responses."""
+    ) -> Iterator[Batch[_AnyTicket]]:
+        """Makes a batch. The block sends it, and waits for its responses."""
         if isinstance(requests, str | Mapping):
             raise TypeError(f"requests must be a list of requests, not a {type(requests).__name__}")
         check_option("each", each, each is None or callable(each), "a function")
-        with span("send", self.name, _pop_traceparent(options)) as traced:
-            entries: list[Entry] = []
-            for request in requests:
+        _check_add_options(options)
+
+        def entry_of(request: Request) -> Entry:
+            try:
                 own = options if each is None else options | each(request)
-                try:
-                    entry = self._entry(request, own, own.get("traceparent") or traced.traceparent)
-                except SpillwayError as refusal:
-                    entry = Entry(None, 0)
-                    entry.end = refusal
-                entries.append(entry)
-            traced.batch_size = len(entries)
-            with self._sending([it for it in entries if not it.has_ended()]) as producer:
-                tickets = [ticket_class(self, producer, entry) for entry in entries]
-                yield tickets
-            if errors := [cast(SpillwayError, it.end) for it in entries if not it.ticket]:
-                count = f"{len(errors)} of {len(entries)} items have no ticket."
-                error = AddManyError(errors[0].code, f"{count} The first: {errors[0].message}")
-                error.retry_after_seconds = errors[0].retry_after_seconds
-                error.results = [it if it.id else it._entry.end for it in tickets]
-                raise error
+                return self._entry(request, own, own.get("traceparent") or traced.traceparent)
+            except SpillwayError:
+                raise
+            except Exception as cause:
+                message = f"`each` has returned no valid options: {cause!r}."
+                raise SpillwayError("ITERATION_FAILED", message) from cause
+
+        with span("send", self.name, _pop_traceparent(options)) as traced:
+            producer = self._producer()
+            batch = Batch(
+                producer, entry_of, lambda it: ticket_class(self, producer, it.ticket, it)
+            )
+            with self._sending(producer, batch.unanswered):
+                yield batch
+            traced.batch_size = batch.read_count
+            batch.raise_if_failed()
 
     @contextmanager
-    def _sending(self, entries: list[Entry]) -> Iterator[Producer]:
-        producer = self._producer()
-        producer.add(entries)
+    def _sending(self, producer: Producer, entries: Callable[[], list[Entry]]) -> Iterator[None]:
+        """Abandons the entries if the block is interrupted."""
         try:
-            yield producer
+            yield
         except BaseException:
             if not producer.is_inherited():
-                producer.abandon(entries)
+                producer.abandon(entries())
             raise
         self._after_call()
 
     def _entry(self, request: Request, options: AddOptions, traceparent: str | None) -> Entry:
-        if unknown := options.keys() - AddOptions.__optional_keys__:
-            raise TypeError(f"An add has no option {unknown.pop()!r}")
+        _check_add_options(options)
         try:
             payload = self._contract.encode_request(request)
         except Exception as cause:
             raise SpillwayError("INVALID_PAYLOAD", f"The item is not valid: {cause}.") from cause
-        _check_add_options(options)
         try:
             delay, deadline = options.get("delay_seconds"), options.get("deadline_seconds")
             add = pb.Add(
@@ -401,6 +464,7 @@ class _Demand(Generic[Request, Result]):
                 run_at_epoch_ms=_epoch_ms(options.get("run_at")),
                 deadline_ms=None if deadline is None else to_ms("deadline_seconds", deadline, 373),
                 traceparent=traceparent,
+                without_outcome=not (options.get("watch") or self._on_outcome),
             )
         except (TypeError, ValueError) as cause:
             raise SpillwayError("INVALID_ARGUMENT", f"An option is not valid: {cause}.") from cause
@@ -432,11 +496,29 @@ class Demand(_Demand[Request, Result]):
 
         Raises:
             SpillwayError: For example `QUEUE_FULL`, `INVALID_PAYLOAD` or `CONTRACT_MISMATCH`, or
-                `SIDECAR_UNREACHABLE` after 60 s without a sidecar.
+                `SIDECAR_UNREACHABLE` after 60 s without a sidecar. If its `may_be_added` is
+                True, the queue may have the item all the same.
         """
         with self._adding(request, options) as (producer, entry):
             producer.wait(entry, entry.is_answered, None)
-        return Ticket(self, producer, entry)
+        return Ticket(self, producer, entry.ticket, entry)
+
+    def add_and_wait(
+        self, request: Request, *, timeout: float | None = None, **options: Unpack[AddOptions]
+    ) -> Result:
+        """Adds an item and returns its result. It raises what `add` and `Ticket.result` raise.
+
+        Raises:
+            TimeoutError: `timeout` seconds have passed. If the queue had accepted the item by
+                then, it continues. Otherwise it is treated as that of an interrupted `add`.
+        """
+        _check_timeout(timeout)
+        began_at, options["watch"] = time.monotonic(), True
+        with self._adding(request, options) as (producer, entry):
+            if not producer.wait(entry, entry.is_answered, timeout):
+                raise TimeoutError(f"The queue has not accepted the item within {timeout} s.")
+        left = timeout and max(0, began_at + timeout - time.monotonic())
+        return Ticket(self, producer, entry.ticket, entry).result(left)
 
     def add_many(
         self,
@@ -449,24 +531,43 @@ class Demand(_Demand[Request, Result]):
 
         It is several times faster than a loop of `add`, because the items travel together. It is
         not a transaction: the queue accepts or refuses each item separately. If the call is
-        interrupted, each item is treated as by `add`.
+        interrupted, the accepted items continue, and those in flight are treated as by `add`.
 
         Args:
-            requests: Any number of them. All are read and encoded before the first is sent.
+            requests: Any iterable. It is read at most 1,000 items or 8 MiB ahead of the queue.
             each: Returns the options of one item, such as its `idempotency_key`. They override
                 `options`.
             **options: For every item.
 
         Raises:
-            AddManyError: At least one item has no ticket. Its `results` has the other tickets.
+            AddManyError: An add has failed, or the iterable has raised. The call has stopped
+                reading and has waited for the adds in flight. The error lists every request.
         """
-        with self._adding_many(requests, each, options, Ticket) as tickets:
-            # The last response usually comes last, so this thread wakes only once.
-            for it in reversed(tickets):
-                it._producer.wait(it._entry, it._entry.is_answered, None)
-        return tickets
+        with self._adding_many(requests, each, options, Ticket) as batch:
+            for entry in batch.send(requests):
+                batch.producer.wait(entry, entry.is_answered, None)
+        return batch.tickets
 
-    def lookup(self, ticket: str) -> ItemStatus[Result] | None:
+    def result(self, id: str, timeout: float | None = None) -> Result:
+        """Waits like `Ticket.result` for an item of this Demand, whichever pod has added it.
+
+        Raises:
+            SpillwayError: Also `UNKNOWN_TICKET`, for any text that is not such an item's id.
+        """
+        return Ticket(self, self._producer(), _safe_id(id)).result(timeout)
+
+    def cancel(self, id: str) -> bool:
+        """Cancels an item of this Demand, whichever process or pod has added it.
+
+        Returns:
+            True if the item is now cancelled, and False if it had ended in another way.
+
+        Raises:
+            SpillwayError: `UNKNOWN_TICKET`, or what `lookup` raises.
+        """
+        return _is_cancelled(self._ask(id, cancels=True))
+
+    def lookup(self, id: str) -> ItemStatus[Result] | None:
         """Reads an item of this Demand, whichever process or pod has added it, without waiting.
 
         Returns:
@@ -475,15 +576,14 @@ class Demand(_Demand[Request, Result]):
         Raises:
             SpillwayError: For example `QUEUE_AWAY`, or `SIDECAR_UNREACHABLE` after 20 s.
         """
-        producer, lookup = self._start_lookup(ticket)
-        producer.wait(lookup, lookup.has_ended, None)
-        return self._status(lookup)
+        return self._status(self._ask(id))
 
     def close(self, grace_seconds: float = 0) -> None:
-        """Waits up to `grace_seconds` for open outcomes, and disconnects.
+        """Waits up to `grace_seconds` for the outcomes that somebody wants, and disconnects.
 
-        Unfinished items continue, but their tickets end with `DEMAND_CLOSED`. A program that
-        exits need not call this.
+        Those are the outcomes for `on_outcome`, of adds with `watch`, and of running waits. Adds
+        in flight get at least 2 s. Unfinished items continue, but waits for them end with
+        `DEMAND_CLOSED`. A program that exits need not call this.
         """
         self._close(grace_seconds)
 
@@ -501,26 +601,37 @@ class AsyncDemand(_Demand[Request, Result]):
         """Adds an item like `Demand.add`. Cancelling this call interrupts it."""
         with self._adding(request, options) as (producer, entry):
             await producer.wait_async(entry, entry.is_answered)
-        return AsyncTicket(self, producer, entry)
+        return AsyncTicket(self, producer, entry.ticket, entry)
+
+    async def add_and_wait(self, request: Request, **options: Unpack[AddOptions]) -> Result:
+        """Adds an item and returns its result. Limit the call with `asyncio.timeout`."""
+        options["watch"] = True
+        return await (await self.add(request, **options)).result()
 
     async def add_many(
         self,
-        requests: Iterable[Request],
+        requests: Iterable[Request] | AsyncIterable[Request],
         *,
         each: Callable[[Request], AddOptions] | None = None,
         **options: Unpack[AddOptions],
     ) -> list[AsyncTicket[Result]]:
-        """Adds items like `Demand.add_many`. Cancelling this call interrupts it."""
-        with self._adding_many(requests, each, options, AsyncTicket) as tickets:
-            for it in reversed(tickets):
-                await it._producer.wait_async(it._entry, it._entry.is_answered)
-        return tickets
+        """Adds items like `Demand.add_many`, also from an asynchronous iterable."""
+        with self._adding_many(requests, each, options, AsyncTicket) as batch:
+            async for entry in batch.send_async(requests):
+                await batch.producer.wait_async(entry, entry.is_answered)
+        return batch.tickets
 
-    async def lookup(self, ticket: str) -> ItemStatus[Result] | None:
+    async def result(self, id: str) -> Result:
+        """Waits like `Demand.result`. Limit the wait with `asyncio.timeout`."""
+        return await AsyncTicket(self, self._producer(), _safe_id(id)).result()
+
+    async def cancel(self, id: str) -> bool:
+        """Cancels an item like `Demand.cancel`."""
+        return _is_cancelled(await self._ask_async(id, cancels=True))
+
+    async def lookup(self, id: str) -> ItemStatus[Result] | None:
         """Reads an item like `Demand.lookup`."""
-        producer, lookup = self._start_lookup(ticket)
-        await producer.wait_async(lookup, lookup.has_ended)
-        return self._status(lookup)
+        return self._status(await self._ask_async(id))
 
     async def close(self, grace_seconds: float = 0) -> None:
         """Disconnects like `Demand.close`."""

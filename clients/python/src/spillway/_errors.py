@@ -2,6 +2,7 @@
 
 import json
 import reprlib
+from dataclasses import dataclass
 from numbers import Real
 from typing import Any
 
@@ -29,9 +30,12 @@ class SpillwayError(_CodedError):
         code: A code of docs/errors.md, such as `QUEUE_FULL` or `CANCELLED`. Compare this.
         message: What has happened and what to do, for a person.
         retry_after_seconds: How long to wait before adding again, if the sidecar can say.
+        may_be_added: After a failed add, False means that the queue does not have the item. If it
+            is True, adding the item again without an `idempotency_key` may do the work twice.
     """
 
     retry_after_seconds: float | None = None
+    may_be_added: bool = False
 
 
 class WorkerError(SpillwayError):
@@ -46,15 +50,40 @@ class WorkerError(SpillwayError):
     details: Any = None
 
 
+@dataclass(frozen=True)
+class AcceptedAdd:
+    """A request of `add_many` that the queue has: its position from 0, and its ticket."""
+
+    index: int
+    item: Any
+
+
+@dataclass(frozen=True)
+class FailedAdd:
+    """A request of `add_many` without a ticket: its position from 0, and what `add` would raise."""
+
+    index: int
+    request: Any
+    error: SpillwayError
+
+
 class AddManyError(SpillwayError):
-    """`add_many` has no ticket for some of its items. `code` is that of the first of them.
+    """`add_many` has stopped. Each request that it has read is in one of three ordered lists.
+
+    `code` is that of the first request without a ticket. If there is none, the iterable has raised
+    the exception in `__cause__`, and the code is `ITERATION_FAILED`.
 
     Attributes:
-        results: For each request, in order, its ticket or the `SpillwayError` that `add` would
-            have raised. The items with a ticket continue.
+        added: These items continue, so do not add them again.
+        refused: The queue does not have these items.
+        unknown: The queue may have these items, for example if its response was lost.
+        read_count: How many requests were read. The others are still in the iterable.
     """
 
-    results: list[Any]
+    added: list[AcceptedAdd]
+    refused: list[FailedAdd]
+    unknown: list[FailedAdd]
+    read_count: int
 
 
 class RejectError(_CodedError):

@@ -1,28 +1,32 @@
 """The stream `Produce`.
 
-An entry waits in the backlog until the window has space, is pending until the sidecar answers, and
-then has a ticket until its outcome arrives. When the stream ends, every entry returns to the
-backlog. One with a ticket is then sent as `watch`. A pending one is sent again as a repeat, which
-the queue recognises by the producer's id and the entry's number. So no add is lost or doubled.
+An entry waits in the backlog until the window has space, and is pending until the sidecar responds.
+Then the producer forgets it, unless it is watched: such an entry stays until its outcome arrives.
+An add is watched only if the program wants its outcome. A later wait for a ticket makes an entry
+that is sent as `watch`, and all waits for that ticket share it.
 
-An entry with a ticket lives only as long as somebody needs its outcome: the program's ticket, a
-waiter, a cancellation that may have to be sent again, or `on_outcome`.
+When the stream ends, every entry returns to the backlog. One with a ticket is then sent as `watch`.
+A pending one is sent again as a repeat, which the queue recognises by the producer's id and the
+entry's number. So no add is lost or doubled.
 
-A lookup only reads, so it is sent again on the next stream. It has a limit apart from the window.
+A lookup, also one that cancels, is idempotent, so it is sent again on the next stream. Lookups have
+a limit apart from the window.
 """
 
 import asyncio
+import atexit
 import inspect
 import queue
 import re
 import secrets
 import threading
 import time
+import weakref
 from collections import OrderedDict, deque
-from collections.abc import Callable, MutableMapping
+from collections.abc import Callable
 from contextlib import suppress
+from contextvars import Context
 from typing import Any
-from weakref import WeakValueDictionary
 
 from spillway._awaitables import await_in_thread
 from spillway._errors import SpillwayError
@@ -35,13 +39,27 @@ _PATIENCE_SECONDS = 5
 _MAX_PENDING_LOOKUPS = 32
 _LOOKUP_SECONDS = 20.0
 """A sidecar gives up on an absent queue before this time."""
+_FLUSH_SECONDS = 2.0
+"""At a close, adds and lookups get this long for their responses, even without a grace."""
+_DEFINITE_REFUSALS = (
+    "QUEUE_FULL",
+    "STORAGE_FULL",
+    "IDEMPOTENCY_CONFLICT",
+    "PAYLOAD_TOO_LARGE",
+    "INVALID_ARGUMENT",
+)
+"""A repeat with one of these codes was not added the first time either."""
 
 
 class Entry:
-    """One add, from the call until its outcome."""
+    """One add or watch, from the call until its last event."""
 
-    def __init__(self, add: pb.Add | None, size_bytes: int, options: Any = None) -> None:
+    def __init__(self, add: pb.Add | None, size_bytes: int = 0, options: Any = None) -> None:
         self.add = add
+        self.is_watched = add is None or not add.without_outcome
+        # A close waits for a wanted outcome. One whose last wait was given up is not wanted.
+        self.is_wanted = self.is_watched
+        self.goes_to_handler = self.is_abandoned = False
         # Only a test environment needs the options as they were given.
         self.options = options
         self.size_bytes = size_bytes
@@ -63,9 +81,9 @@ class Entry:
 class Lookup(Entry):
     """One lookup. It is waited for like an add."""
 
-    def __init__(self, ticket: str) -> None:
-        super().__init__(None, 0)
-        self.ticket = ticket
+    def __init__(self, ticket: str, *, cancels: bool) -> None:
+        super().__init__(None)
+        self.ticket, self.cancels = ticket, cancels
         self.response: pb.ItemStatus | SpillwayError | None = None
 
     def has_ended(self) -> bool:
@@ -73,13 +91,19 @@ class Lookup(Entry):
 
 
 class Producer(Stream):
-    """The adds of one Demand in one process. Every public method is safe in any thread."""
+    """The adds of one Demand in one process. Every public method is safe in any thread.
+
+    It closes when the process exits, or when its `owner` has been garbage-collected.
+    """
 
     def __init__(
         self,
         socket: str,
         opening: pb.OpenProducer,
+        *,
+        owner: object,
         handler: Callable[[pb.Outcome], object] | None,
+        context: Context,
         loop: asyncio.AbstractEventLoop | None,
     ) -> None:
         request = pb.ProduceRequest(commands=[pb.ProduceCommand(open=opening)])
@@ -87,18 +111,14 @@ class Producer(Stream):
         title = f"Demand {opening.demand}"
         super().__init__(title, socket, "Produce", pb.ProduceResponse, request.SerializeToString())
         self._is_named = bool(opening.name)
-        self._handler = handler
+        self._owner, self._handler, self._context = weakref.ref(owner), handler, context
         # This loop awaits what the handler returns. It is the one that has last waited here.
         self._loop = loop
         self._outcomes: queue.SimpleQueue[pb.Outcome | None] = queue.SimpleQueue()
         self._handling = daemon(f"{title} on_outcome", self._handle_outcomes)
         self._last_number = 0
-        self._entries: MutableMapping[int, Entry] = WeakValueDictionary() if handler is None else {}
-        # These retain entries. A task that waits has no other reference from outside itself.
-        self._cancelled: set[Entry] = set()
-        self._awaited: set[Entry] = set()
-        # How many outcomes the open stream still owes, also for tickets that were dropped.
-        self._owed_count = 0
+        self._entries: dict[int, Entry] = {}
+        self._watched_by_ticket: dict[str, Entry] = {}
         self._settled = threading.Condition(self.lock)
         self._unanswered: OrderedDict[int, Entry] = OrderedDict()
         self._backlog: deque[Entry] = deque()
@@ -119,19 +139,32 @@ class Producer(Stream):
         self._thread.start()
         self._watchdog = daemon(title, self._watch_adds)
         self._watchdog.start()
+        atexit.register(self.close)
 
-    def add(self, entries: list[Entry]) -> None:
-        """Sends adds, and watches the entries that have a ticket already."""
+    def add(self, entry: Entry) -> None:
+        """Sends an add."""
         with self.lock:
             if self._is_closed:
                 raise closed_error()
-            for entry in entries:
-                self._last_number = entry.number = self._last_number + 1
-                self._entries[entry.number] = entry
-                if not entry.is_answered():
-                    self._unanswered[entry.number] = entry
-            self._backlog += entries
-            self._sendable.notify()
+            entry.goes_to_handler = self._handler is not None
+            self._unanswered[self._register(entry)] = entry
+            self._backlog.append(entry)
+
+    def watch(self, ticket: str, known: Entry | None) -> Entry:
+        """Returns an entry that gets the ticket's outcome. It is `known`, if that one does."""
+        with self.lock:
+            if known and (known.has_ended() or self._entries.get(known.number) is known):
+                return known
+            if (entry := self._watched_by_ticket.get(ticket)) is None:
+                entry = Entry(None)
+                entry.ticket = ticket
+                if self._is_closed:
+                    entry.end = closed_error()
+                else:
+                    self._register(entry)
+                    self._watched_by_ticket[ticket] = entry
+                    self._backlog.appendleft(entry)
+            return entry
 
     def look_up(self, lookup: Lookup) -> None:
         """Sends a lookup."""
@@ -140,11 +173,6 @@ class Producer(Stream):
                 raise closed_error()
             self._unsent_lookups.append(lookup)
             self._sendable.notify()
-
-    def cancel(self, entry: Entry) -> None:
-        """Cancels the item now, or as soon as it has a ticket on an open stream."""
-        with self.lock:
-            self._cancel(entry)
 
     def abandon(self, entries: list[Entry]) -> None:
         """Cancels the items of a caller that will never have their tickets.
@@ -155,8 +183,14 @@ class Producer(Stream):
         with self.lock:
             # The last goes first, so that an unsent add does not take a cancelled item's space.
             for entry in reversed(entries):
-                if not (entry.was_sent and entry.may_be_shared):
-                    self._cancel(entry)
+                if entry.has_ended() or (entry.was_sent and entry.may_be_shared):
+                    continue
+                entry.is_abandoned = True
+                if entry.ticket:
+                    self._unsent_lookups.append(Lookup(entry.ticket, cancels=True))
+                elif not entry.was_sent:
+                    self._end(entry, SpillwayError("CANCELLED", "The item was not sent."))
+            self._sendable.notify()
 
     def wait(self, entry: Entry, is_done: Callable[[], bool], timeout: float | None) -> bool:
         """Blocks until the entry's next step, unless `is_done`. Returns False after `timeout`."""
@@ -178,36 +212,40 @@ class Producer(Stream):
             self._loop = asyncio.get_running_loop()
             changed = self._loop.create_future()
             entry.waiters.append(changed)
-            self._awaited.add(entry)
         try:
             await changed
         except asyncio.CancelledError:
             self._forget(entry, changed)
             raise
 
-    def close(self, grace_seconds: float) -> None:
+    def close(self, grace_seconds: float = 0) -> None:
+        if self.is_inherited():
+            return
+        atexit.unregister(self.close)
+        deadline = time.monotonic() + grace_seconds
         with self.lock:
             self._is_closed = True
-            self._settled.wait_for(lambda: not (self._entries or self._owed_count), grace_seconds)
+            self._settled.wait_for(self._has_all_responses, max(grace_seconds, _FLUSH_SECONDS))
+            self._settled.wait_for(self._has_wanted_outcomes, deadline - time.monotonic())
             self._fail_lookups(closed_error())
-            must_flush = self._is_named or bool(self._cancelled)
             for entry in list(self._entries.values()):
-                self._end(entry, closed_error())
+                self._give_up(entry, closed_error())
         self._outcomes.put(None)
         if self._handler is not None and self._handling is not threading.current_thread():
             self._handling.join()
         with self.lock:
             self._stopping.set()
             self._sendable.notify()
-        # The last cancels and acknowledgements get a moment to arrive.
-        self._thread.join(1 if must_flush else 0)
+        # The last acknowledgements get a moment to arrive.
+        self._thread.join(1 if self._is_named else 0)
         self._abort()
         self._thread.join(1)
 
     def retire(self) -> bool:
         """Ends the threads, unless they have work. The tickets then behave as in a forked child."""
         with self.lock:
-            if self._handler is not None or self._unanswered or self._awaited or self._cancelled:
+            is_awaited = any(entry.waiters for entry in self._entries.values())
+            if self._handler is not None or is_awaited or not self._has_all_responses():
                 return False
             self._is_closed = True
         self._abort()
@@ -216,20 +254,24 @@ class Producer(Stream):
         self._process = (0, 0)
         return True
 
-    def _cancel(self, entry: Entry) -> None:
-        if entry.has_ended():
-            return
-        self._cancelled.add(entry)
-        if entry.ticket:
-            self._send(pb.ProduceRequest(commands=[{"cancel": entry.ticket}]))
-        elif not entry.was_sent:
-            self._end(entry, SpillwayError("CANCELLED", "The item was not sent."))
+    def _has_all_responses(self) -> bool:
+        lookups = (*self._unsent_lookups, *self._sent_lookups.values())
+        return not self._unanswered and all(lookup.has_ended() for lookup in lookups)
+
+    def _has_wanted_outcomes(self) -> bool:
+        return not any(it.is_wanted or it.waiters for it in self._entries.values())
+
+    def _register(self, entry: Entry) -> int:
+        self._last_number = entry.number = self._last_number + 1
+        self._entries[entry.number] = entry
+        self._sendable.notify()
+        return entry.number
 
     def _fill(self) -> bool:
         while self._unsent_lookups and len(self._sent_lookups) < _MAX_PENDING_LOOKUPS:
             self._last_lookup += 1
             lookup = self._sent_lookups[self._last_lookup] = self._unsent_lookups.popleft()
-            sent = pb.Lookup(number=self._last_lookup, ticket=lookup.ticket)
+            sent = pb.Lookup(number=self._last_lookup, ticket=lookup.ticket, cancel=lookup.cancels)
             self._outbox.append(pb.ProduceRequest(commands=[{"lookup": sent}]).SerializeToString())
         request = pb.ProduceRequest()
         while self._backlog and len(self._pending) < self._window.window_commands:
@@ -238,7 +280,12 @@ class Producer(Stream):
                 self._backlog.popleft()
                 continue
             size_bytes = 0 if entry.add is None else entry.size_bytes
-            if self._pending and self._pending_bytes + size_bytes > self._window.window_bytes:
+            # Adds leave one slot to watches, because they stay pending while the queue is full.
+            is_full = (
+                len(self._pending) + 1 >= self._window.window_commands
+                or self._pending_bytes + size_bytes > self._window.window_bytes
+            )
+            if entry.add is not None and self._pending and is_full:
                 break
             self._backlog.popleft()
             if entry.add is None:
@@ -263,20 +310,11 @@ class Producer(Stream):
                 case "opened":
                     self._is_open, self._window = True, event.opened
                 case "added":
-                    self._owed_count += 1
                     if entry := self._answered(event.added.number):
-                        entry.ticket = event.added.ticket
-                        self._step(entry)
-                        if entry in self._cancelled:
-                            self._send(pb.ProduceRequest(commands=[{"cancel": entry.ticket}]))
+                        self._take_ticket(entry, event.added.ticket)
                 case "refused":
                     if entry := self._answered(event.refused.number):
-                        refusal = event.refused.refusal
-                        # The sidecar names the options as JSON does.
-                        message = re.sub(r"(?<=[a-z])Key\b", "_key", refusal.message)
-                        error = SpillwayError(refusal.code, message)
-                        error.retry_after_seconds = refusal.retry_after_ms / 1000 or None
-                        self._end(entry, error)
+                        self._take_refusal(entry, event.refused)
                 case "outcome":
                     self._take_outcome(event.outcome)
                 case "looked_up":
@@ -284,14 +322,36 @@ class Producer(Stream):
         if self._is_closed:
             self._settled.notify_all()
 
+    def _take_ticket(self, entry: Entry, ticket: str) -> None:
+        if entry.is_answered():
+            return  # The response to a watch is no news.
+        entry.ticket = ticket
+        self._step(entry)
+        if entry.is_watched:
+            self._watched_by_ticket[ticket] = entry
+        else:
+            del self._entries[entry.number]
+        if entry.is_abandoned:
+            self._unsent_lookups.append(Lookup(ticket, cancels=True))
+
+    def _take_refusal(self, entry: Entry, sent: pb.AddRefused) -> None:
+        # The sidecar names the options as JSON does.
+        message = re.sub(r"(?<=[a-z])Key\b", "_key", sent.refusal.message)
+        error = SpillwayError(sent.refusal.code, message)
+        error.retry_after_seconds = sent.refusal.retry_after_ms / 1000 or None
+        is_first = entry.add is not None and not entry.add.repeat
+        error.may_be_added = (
+            error.code == "QUEUE_AWAY" if is_first else error.code not in _DEFINITE_REFUSALS
+        )
+        self._end(entry, error)
+
     def _take_outcome(self, outcome: pb.Outcome) -> None:
-        self._owed_count -= outcome.number > 0
         if entry := self._entries.get(outcome.number):
             # A part of a message retains all of it, with the results of the other tickets.
             own = pb.Outcome()
             own.CopyFrom(outcome)
             self._end(entry, own)
-        if self._handler is not None and not self._stopping.is_set():
+        if entry.goes_to_handler if entry else self._is_named and outcome.number == 0:
             self._outcomes.put(outcome)
 
     def _take_lookup(self, sent: pb.LookedUp) -> None:
@@ -314,8 +374,6 @@ class Producer(Stream):
             self._down_since = time.monotonic()
         self._down_reason = error.message
         self._window, self._pending, self._pending_bytes = pb.ProducerOpened(), {}, 0
-        self._owed_count = 0
-        self._settled.notify_all()
         self._unsent_lookups += self._sent_lookups.values()
         self._sent_lookups.clear()
         if is_refusal:
@@ -324,12 +382,12 @@ class Producer(Stream):
             for entry in [it for it in self._unanswered.values() if not it.was_sent]:
                 self._end(entry, SpillwayError(error.code, error.message))
         # Watches go first, because adds can fill the window for as long as the queue is full.
-        watches = [entry for entry in self._entries.values() if entry.ticket]
+        watches = [entry for entry in self._entries.values() if entry.is_answered()]
         self._backlog = deque([*watches, *self._unanswered.values()])
 
     def _handle_outcomes(self) -> None:
         while self._handler and (outcome := self._outcomes.get()) and not self.is_inherited():
-            self._handle(self._handler, outcome)
+            self._context.copy().run(self._handle, self._handler, outcome)
             del outcome
 
     def _handle(self, handler: Callable[[pb.Outcome], object], outcome: pb.Outcome) -> None:
@@ -351,12 +409,14 @@ class Producer(Stream):
         """Gives up adds that cannot reach the sidecar, and warns of those that wait for long."""
         warn_at = 0.0
         while not self._stopping.wait(0.5) and not self.is_inherited():
+            if self._owner() is None:
+                return self.close()
             with self.lock:
                 now = time.monotonic()
                 for entry in [] if self._is_open else list(self._unanswered.values()):
                     since = max(entry.waiting_since, self._down_since)
                     if now - since >= UNREACHABLE_LIMIT_SECONDS:
-                        self._end(entry, self._unreachable_error(entry))
+                        self._give_up(entry, self._unreachable_error(entry))
                 silence = f"The sidecar has not responded to a lookup for {_LOOKUP_SECONDS:g} s."
                 self._fail_lookups(SpillwayError(UNREACHABLE, silence), _LOOKUP_SECONDS)
                 oldest = next(iter(self._unanswered.values()), None)
@@ -379,18 +439,20 @@ class Producer(Stream):
         self._pending_bytes -= self._pending.pop(number, 0)
         return self._entries.get(number)
 
+    def _give_up(self, entry: Entry, error: SpillwayError) -> None:
+        error.may_be_added = entry.was_sent
+        self._end(entry, error)
+
     def _end(self, entry: Entry, end: pb.Outcome | SpillwayError) -> None:
         entry.end = end
         del self._entries[entry.number]
-        self._cancelled.discard(entry)
+        self._watched_by_ticket.pop(entry.ticket, None)
         self._step(entry)
         if self._is_closed:
             self._settled.notify_all()
 
     def _step(self, entry: Entry) -> None:
         """The entry has got its ticket or its end. Wakes each event loop once for a whole batch."""
-        if entry.is_answered() and not entry.has_ended():
-            return  # The response to a watch is no news.
         entry.add = None
         self._unanswered.pop(entry.number, None)
         for waiter in entry.waiters:
@@ -403,7 +465,6 @@ class Producer(Stream):
                     loop.call_soon_threadsafe(self._wake, loop)
                     self._wakes[loop] = [waiter]
         entry.waiters.clear()
-        self._awaited.discard(entry)
 
     def _wake(self, loop: asyncio.AbstractEventLoop) -> None:
         with self.lock:
@@ -417,10 +478,10 @@ class Producer(Stream):
             return
         with self.lock, suppress(ValueError):
             entry.waiters.remove(waiter)
-            if not entry.waiters:
-                self._awaited.discard(entry)
+            entry.is_wanted = entry.goes_to_handler
+            self._settled.notify_all()
 
 
 def closed_error() -> SpillwayError:
     """The end of every add and ticket of a closed Demand."""
-    return SpillwayError("DEMAND_CLOSED", "The program closed the Demand before the outcome came.")
+    return SpillwayError("DEMAND_CLOSED", "The program closed the Demand before the response came.")

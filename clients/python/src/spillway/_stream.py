@@ -51,7 +51,7 @@ _TRANSIENT_STATUSES = ("4", "13", "14")
 def check_connection(name: object, contract: object, socket: object) -> None:
     """Refuses wrong arguments of a Demand or a Capability."""
     check_option("name", name, isinstance(name, str), "the name of a manifest")
-    is_contract = isinstance(contract, Contract)
+    is_contract = isinstance(contract, Contract | None)
     check_option("contract", contract, is_contract, "a JsonContract or a ProtobufContract")
     check_option("socket", socket, isinstance(socket, str | os.PathLike | None), "a path")
 

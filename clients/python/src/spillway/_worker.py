@@ -29,14 +29,14 @@ from contextlib import (
     contextmanager,
     suppress,
 )
-from contextvars import ContextVar
+from contextvars import Context, ContextVar, copy_context
 from datetime import UTC, datetime
 from functools import partial
-from typing import Any, ClassVar, Protocol, TypeVar, overload
+from typing import Any, ClassVar, NamedTuple, Protocol, TypeVar, overload
 
 from spillway import _forks
 from spillway._awaitables import await_in_thread, resolve
-from spillway._contract import Contract, Request, Result
+from spillway._contract import Contract, JsonContract, Request, Result
 from spillway._errors import (
     RejectError,
     RetryableError,
@@ -71,6 +71,8 @@ class Attempt:
         ticket: The id of the item, the same in every attempt.
         capability: The name of the Capability.
         number: From 1.
+        is_last_attempt: If this attempt fails, the item is dead, because the Demand's
+            `retry.maxAttempts` is reached.
         holds: How often the item was failed with `hold_key_seconds`. `number` does not count those.
         scheduled_at: The time of the item's schedule, or its `run_at`, in UTC. Otherwise None.
         deadline_seconds: The time that the item had left when it arrived, if it has a deadline.
@@ -84,6 +86,7 @@ class Attempt:
         self.ticket = item.ticket
         self.capability: str = stream._name
         self.number = item.attempt
+        self.is_last_attempt = item.is_last_attempt
         self.holds = item.holds
         self.scheduled_at = (
             datetime.fromtimestamp(item.scheduled_epoch_ms / 1000, UTC)
@@ -124,22 +127,24 @@ _Middleware = Callable[
 ]
 
 
+class _Capability(NamedTuple):
+    contract: Contract
+    function: Callable[[Any], Any]
+    concurrency: int | None
+    context: Context
+
+
 class _WorkStream(Stream):
     def __init__(
-        self,
-        socket: str,
-        name: str,
-        contract: Contract,
-        function: Callable[[Any], Any],
-        concurrency: int | None,
-        middleware: _Middleware | None,
+        self, socket: str, name: str, capability: _Capability, middleware: _Middleware | None
     ) -> None:
+        contract, function, concurrency, self._context = capability
         opening = pb.OpenWorker(capability=name, contract=contract.description)
         request = pb.WorkRequest(commands=[pb.WorkCommand(open=opening)]).SerializeToString()
         super().__init__(f"Capability {name}", socket, "Work", pb.WorkResponse, request)
         self._name, self._contract, self._function = name, contract, function
         self._concurrency, self._middleware = concurrency, middleware
-        self._slots = self._credit = self._thread_count = 0
+        self._manifest_concurrency = self._slots = self._credit = self._thread_count = 0
         self._running: set[Attempt] = set()
         # The attempts of the open stream that are not settled, by delivery.
         self._unsettled: dict[int, Attempt] = {}
@@ -233,7 +238,9 @@ class _WorkStream(Stream):
             match event.WhichOneof("kind"):
                 case "opened":
                     self._is_open = True
-                    self._slots = self._concurrency or event.opened.concurrency
+                    self._resize(event.opened.concurrency)
+                case "concurrency":
+                    self._resize(event.concurrency)
                 case "item":
                     self._credit -= 1
                     attempt = self._unsettled[event.item.delivery] = Attempt(self, event.item)
@@ -259,6 +266,15 @@ class _WorkStream(Stream):
         elif attempts:
             self._loop.call_soon_threadsafe(self._start_tasks, attempts)
 
+    def _resize(self, limit: int) -> None:
+        wanted = self._concurrency or limit
+        if wanted > limit and limit != self._manifest_concurrency:
+            log.warning(
+                f"concurrency={wanted} of the {self.title} has no effect, because its manifest "
+                f"allows {limit} items at once. Raise `spec.concurrency` there."
+            )
+        self._manifest_concurrency, self._slots = limit, min(wanted, limit)
+
     def _ended(self, error: SpillwayError, is_refusal: bool) -> None:
         for attempt in self._unsettled.values():
             attempt._cancel()
@@ -276,13 +292,13 @@ class _WorkStream(Stream):
 
     def _start_tasks(self, attempts: list[Attempt]) -> None:
         for attempt in attempts:
-            task = self._loop.create_task(self._work_async(attempt))
+            task = self._loop.create_task(self._work_async(attempt), context=self._context.copy())
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
 
     def _work(self) -> None:
         while (attempt := self._queue.get()) and not self.is_inherited():
-            self._work_plain(attempt)
+            self._context.copy().run(self._work_plain, attempt)
 
     def _work_plain(self, attempt: Attempt) -> None:
         attempt._thread_id = threading.get_ident()
@@ -466,22 +482,28 @@ class Worker:
         self._middleware = middleware
         check_seconds("grace_seconds", grace_seconds)
         self._socket, self._grace_seconds = socket, grace_seconds
-        self._capabilities: dict[str, tuple[Contract, Callable[[Any], Any], int | None]] = {}
+        self._capabilities: dict[str, _Capability] = {}
+        self._is_serving = False
 
     def capability(
-        self, name: str, contract: Contract[Request, Result], *, concurrency: int | None = None
+        self,
+        name: str,
+        contract: Contract[Request, Result] | None = None,
+        *,
+        concurrency: int | None = None,
     ) -> _Decorator[Request, Result]:
         """Registers the decorated function, which takes a request and returns the result.
 
         An `async` function runs in tasks. Any other callable runs in threads, and the event loop
         awaits an awaitable that it returns. If it raises `RejectError`, or if its result cannot be
-        encoded, the item is given up. After any other exception the item is tried again.
+        encoded, the item is given up. After any other exception the item is tried again. Each
+        attempt begins in a fresh copy of the `contextvars` in which the function was registered.
 
         Args:
             name: The name of the Capability's manifest.
-            contract: The same contract as in the manifest.
-            concurrency: How many items this process works on at once. Default: the manifest's
-                `concurrency`, which also limits all processes of a pod together.
+            contract: The same contract as in the manifest. Default: `JsonContract(name)`.
+            concurrency: How many items this process works on at once. By default it follows the
+                manifest's `concurrency`, which also limits all processes of a pod together.
         """
         check_connection(name, contract, self._socket)
         is_valid = concurrency is None or (type(concurrency) is int and concurrency >= 1)
@@ -491,7 +513,11 @@ class Worker:
             check_option("function", function, callable(function), "callable")
             if name in self._capabilities:
                 raise ValueError(f"The Capability {name} already has a function.")
-            self._capabilities[name] = (contract, function, concurrency)
+            if self._is_serving:
+                log.warning("The Capability %s gets no items: its worker runs already.", name)
+            self._capabilities[name] = _Capability(
+                contract or JsonContract(name), function, concurrency, copy_context()
+            )
             return function
 
         return register
@@ -561,15 +587,17 @@ class Worker:
         socket, stopped = socket_path(self._socket), threading.Event()
         _forks.workers.add(stopped)
         streams = [
-            _WorkStream(socket, name, *rest, self._middleware)
-            for name, rest in self._capabilities.items()
+            _WorkStream(socket, name, capability, self._middleware)
+            for name, capability in self._capabilities.items()
         ]
+        self._is_serving = True
         for stream in streams:
             stream.start()
         _forks.daemon("watchdog", _watch, streams, stopped, give_up).start()
         try:
             await asyncio.Event().wait()
         finally:
+            self._is_serving = False
             stopped.set()
             deadline = time.monotonic() + self._grace_seconds
             for stream in streams:

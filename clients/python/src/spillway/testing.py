@@ -9,11 +9,11 @@ import secrets
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from contextvars import copy_context
+from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from typing import Any, Self, cast
 
-from spillway._awaitables import await_in_thread
+from spillway._awaitables import await_in_thread, resolve
 from spillway._contract import Contract
 from spillway._demand import AddOptions, Outcome, _Demand, _read_outcome
 from spillway._errors import RejectError, SpillwayError
@@ -33,7 +33,7 @@ class AddedItem:
     Attributes:
         ticket: The id of the item.
         request: The request as a worker gets it.
-        options: The options of the add that were not None.
+        options: The options of the add that were not None, except for `watch`.
         state: One of the states of `ItemStatus`. It is `ready` while it waits for a run.
         attempts: The attempts that have begun.
         outcome: None until the item has finished.
@@ -50,10 +50,12 @@ class AddedItem:
     outcome: Outcome[Any] | None = None
 
     def _end(self, state: str, **kind: Any) -> object:
-        """Returns what `on_outcome` returns."""
+        """Calls `on_outcome`. Returns an awaitable if that has not finished."""
         self._entry.end = sent = pb.Outcome(ticket=self.ticket, run=1, **kind)
         self.state, self.outcome = state, _read_outcome(sent, self._demand._contract.decode_result)
-        return self._demand._on_outcome and self._demand._on_outcome(self.outcome)
+        handler, context = self._demand._on_outcome, self._demand._context.copy()
+        returned = None if handler is None else context.run(handler, self.outcome)
+        return _await_in(context, returned) if inspect.isawaitable(returned) else None
 
 
 class Environment:
@@ -62,10 +64,12 @@ class Environment:
     Args:
         workers: Their functions do the items of Demands with the same contract. `Worker.run` and
             `Worker.serve` only append their worker to this list, and `run` returns at once.
+        max_attempts: Stands for `retry.maxAttempts` of every Demand. The attempt with this number
+            has `is_last_attempt`, and its failure makes the item dead. None means no limit.
     """
 
-    def __init__(self, *workers: Worker) -> None:
-        self.workers = list(workers)
+    def __init__(self, *workers: Worker, max_attempts: int | None = None) -> None:
+        self.workers, self.max_attempts = list(workers), max_attempts
         self._items: list[AddedItem] = []
 
     def __enter__(self) -> Self:
@@ -89,7 +93,7 @@ class Environment:
 
         Raises:
             Exception: The first that a function has raised, other than `RejectError`. The other
-                items have run, and the failed one waits for the next run.
+                items have run, and the failed one waits for the next run, unless it is dead.
         """
         errors = [self._attempt(item) for item in self._due()]
         _raise_first(errors)
@@ -113,27 +117,29 @@ class Environment:
     def _runner(self, item: AddedItem) -> "_Runner | None":
         wanted = _route_of(item._demand._contract)
         for worker in self.workers:
-            for name, (contract, function, _) in worker._capabilities.items():
-                if _route_of(contract) == wanted:
-                    return _Runner("", name, contract, function, 1, worker._middleware)
+            for name, capability in worker._capabilities.items():
+                if _route_of(capability.contract) == wanted:
+                    return _Runner("", name, capability, worker._middleware)
         return None
 
     def _attempt(self, item: AddedItem) -> BaseException | None:
         runner = cast(_Runner, self._runner(item))
+        attempt, context = runner.begin(item, self.max_attempts), runner._context.copy()
         if runner._is_async:
-            _block_on(runner._work_async(runner.begin(item)))
+            _block_on(_await_in(context, runner._work_async(attempt)))
         else:
-            copy_context().run(runner._work_plain, runner.begin(item))
+            context.run(runner._work_plain, attempt)
         _block_on(runner.end(item))
         return runner.error
 
     async def _attempt_async(self, item: AddedItem) -> BaseException | None:
         runner = cast(_Runner, self._runner(item))
         runner._loop = asyncio.get_running_loop()
+        attempt, context = runner.begin(item, self.max_attempts), runner._context.copy()
         if runner._is_async:
-            await asyncio.create_task(runner._work_async(runner.begin(item)))
+            await _await_in(context, runner._work_async(attempt))
         else:
-            await asyncio.to_thread(runner._work_plain, runner.begin(item))
+            await asyncio.to_thread(context.run, runner._work_plain, attempt)
         if inspect.isawaitable(returned := runner.end(item)):
             await returned
         return runner.error
@@ -144,12 +150,13 @@ class _Runner(_WorkStream):
 
     error: BaseException | None = None
 
-    def begin(self, item: AddedItem) -> Attempt:
+    def begin(self, item: AddedItem, max_attempts: int | None) -> Attempt:
         item.state, item.attempts = "leased", item.attempts + 1
-        add = item._add
+        add, self._is_last = item._add, max_attempts is not None and item.attempts >= max_attempts
         sent = pb.Item(
             ticket=item.ticket,
             attempt=item.attempts,
+            is_last_attempt=self._is_last,
             request=add.request,
             traceparent=add.traceparent,
             deadline_ms=add.deadline_ms or None,
@@ -159,13 +166,15 @@ class _Runner(_WorkStream):
         return attempt
 
     def end(self, item: AddedItem) -> object:
-        """Returns what `on_outcome` returns."""
+        """Returns an awaitable if `on_outcome` has not finished."""
         if item.outcome is not None:
             return None  # It was cancelled meanwhile.
         if self._settled.HasField("complete"):
             return item._end("done", result=self._settled.complete)
         if self._settled.HasField("reject"):
             return item._end("dead", error=self._settled.reject)
+        if self._is_last and not self._settled.fail.HasField("hold_key_ms"):
+            return item._end("dead", error=self._settled.fail.error)
         item.state = "ready"
         return None
 
@@ -195,24 +204,32 @@ class _Recorder:
     def is_inherited(self) -> bool:
         return False
 
-    def add(self, entries: list[Entry]) -> None:
-        for entry in entries:
-            add, entry.add, entry.ticket = cast(pb.Add, entry.add), None, secrets.token_urlsafe(16)
-            request = self._demand._contract.decode_request(add.request)
-            options = cast(AddOptions, {k: v for k, v in entry.options.items() if v is not None})
-            self._items.append(AddedItem(entry.ticket, request, options, self._demand, entry, add))
+    def add(self, entry: Entry) -> None:
+        add, entry.add, entry.ticket = cast(pb.Add, entry.add), None, secrets.token_urlsafe(16)
+        request = self._demand._contract.decode_request(add.request)
+        options = cast(AddOptions, {k: v for k, v in entry.options.items() if v is not None})
+        options.pop("watch", None)
+        self._items.append(AddedItem(entry.ticket, request, options, self._demand, entry, add))
 
-    def cancel(self, entry: Entry) -> None:
-        system = {"code": "CANCELLED", "message": "The producer cancelled the item."}
-        _block_on(self._item_of(entry)._end("cancelled", system=system))
+    def watch(self, ticket: str, known: Entry | None) -> Entry:
+        if item := self._item_of(ticket):
+            return item._entry
+        entry = Entry(None)
+        entry.end = _unknown_error()
+        return entry
 
     def abandon(self, entries: list[Entry]) -> None:
         """Has nothing to do, because no add waits."""
 
     def look_up(self, lookup: Lookup) -> None:
-        items = self._environment.added(self._demand)
-        if (item := next((it for it in items if it.ticket == lookup.ticket), None)) is None:
-            lookup.response = SpillwayError("UNKNOWN_TICKET", "The ticket is unknown.")
+        if (item := self._item_of(lookup.ticket)) is None:
+            lookup.response = _unknown_error()
+            return
+        if lookup.cancels and item.outcome is None:
+            system = {"code": "CANCELLED", "message": "The producer cancelled the item."}
+            _block_on(item._end("cancelled", system=system))
+        if lookup.cancels and item.state != "cancelled":
+            lookup.response = SpillwayError("ALREADY_ENDED", "The item has already ended.")
             return
         lookup.response = pb.ItemStatus(
             state=item.state,
@@ -230,11 +247,12 @@ class _Recorder:
         if not is_done():
             _raise_first([await self._environment._attempt_async(self._awaited(entry))])
 
-    def _item_of(self, entry: Entry) -> AddedItem:
-        return next(it for it in reversed(self._items) if it._entry is entry)
+    def _item_of(self, ticket: str) -> AddedItem | None:
+        item = next((it for it in reversed(self._items) if it.ticket == ticket), None)
+        return item if item and item._demand.name == self._demand.name else None
 
     def _awaited(self, entry: Entry) -> AddedItem:
-        item = self._item_of(entry)
+        item = cast(AddedItem, self._item_of(entry.ticket))
         if item.state == "leased":
             raise TimeoutError(f"The item of the Demand {self._demand.name} is already running.")
         if self._environment._runner(item) is None:
@@ -247,6 +265,14 @@ class _Recorder:
 
 def _route_of(contract: Contract[Any, Any]) -> tuple[str, str, str]:
     return contract.description.json, contract.description.request, contract.description.response
+
+
+def _unknown_error() -> SpillwayError:
+    return SpillwayError("UNKNOWN_TICKET", "The ticket is unknown.")
+
+
+async def _await_in(context: Context, value: object) -> None:
+    await asyncio.create_task(resolve(value), context=context)
 
 
 def _raise_first(errors: list[BaseException | None]) -> None:

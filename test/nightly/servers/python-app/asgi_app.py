@@ -13,5 +13,4 @@ doubles = spillway.AsyncDemand("doubles", spillway.JsonContract("doubles"))
 @app.get("/")
 @app.get("/{number}")
 async def double(number: int = 0):
-    ticket = await doubles.add(number)
-    return {"pid": os.getpid(), "result": await ticket.result()}
+    return {"pid": os.getpid(), "result": await doubles.add_and_wait(number)}

@@ -1,0 +1,210 @@
+"""Which tickets are watched, and what a program can do with an id alone."""
+
+import asyncio
+import gc
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import ContextVar
+from queue import SimpleQueue
+from typing import Any
+
+import pytest
+from rig import Rig, eventually
+
+import spillway
+from spillway import SpillwayError, WorkerError
+from spillway._producer import Producer
+from spillway.app.v1 import work_pb2 as pb
+
+TOMORROW = 86_400
+
+
+def echo(request: Any) -> Any:
+    return request
+
+
+@pytest.fixture
+def sent(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The kinds of the commands that all producers send."""
+    kinds: list[str] = []
+    next_message = Producer._next_message
+
+    def record(producer: Producer) -> bytes:
+        for it in pb.ProduceRequest.FromString(message := next_message(producer)).commands:
+            kinds.append("unwatched add" if it.add.without_outcome else str(it.WhichOneof("kind")))
+        return message
+
+    monkeypatch.setattr(Producer, "_next_message", record)
+    return kinds
+
+
+def test_a_ticket_is_watched_only_when_the_program_asks(rig: Rig, sent: list[str]) -> None:
+    rig.work(echo)
+    demand = rig.demand()
+    ticket = demand.add(1)
+    assert not demand._producer()._entries
+    assert ticket.result() == ticket.result() == 1
+    assert sent == ["unwatched add", "watch"]
+
+
+@pytest.mark.demand(retention={"maxItems": 0})
+def test_an_outcome_that_is_wanted_at_once_costs_one_command_and_needs_no_retention(
+    rig: Rig, sent: list[str]
+) -> None:
+    async def call() -> Any:
+        async with rig.async_demand() as demand:
+            return await demand.add_and_wait(2)
+
+    rig.work(echo)
+    demand = rig.demand()
+    assert (demand.add_and_wait(1), asyncio.run(call())) == (1, 2)
+    assert [it.result() for it in demand.add_many([3, 4], watch=True)] == [3, 4]
+    assert sent == ["add"] * 4
+
+
+@pytest.mark.demand(queue={"maxItems": 1, "overflow": "Wait"})
+def test_the_timeout_of_add_and_wait_limits_the_add_too(rig: Rig) -> None:
+    demand = rig.demand()
+    demand.add("fills the queue")
+    with pytest.raises(TimeoutError):
+        demand.add_and_wait("waits", timeout=0.05)
+
+
+def test_done_is_true_for_an_item_that_ended_unwatched(rig: Rig) -> None:
+    async def add() -> spillway.AsyncTicket[Any]:
+        return await async_demand.add(2)
+
+    demand, async_demand = rig.demand(), rig.async_demand()
+    first, second = demand.add(1), asyncio.run(add())
+    assert not first.done() and not asyncio.run(second.done())
+    rig.work(echo)
+    for ticket in (first, second):
+        rig.demand().result(ticket.id)
+    assert first.done() and asyncio.run(second.done())
+
+
+def test_another_producer_cancels_an_item_and_gets_a_result_by_id(rig: Rig) -> None:
+    rig.work(lambda number: 1 / number)
+    demand, other = rig.demand(), rig.demand()
+    done, dead, later = demand.add(2), demand.add(0), demand.add(1, delay_seconds=TOMORROW)
+    assert other.result(done.id) == 0.5
+    with pytest.raises(WorkerError, match=r"^ZeroDivisionError"):
+        other.result(dead.id)
+    assert [other.cancel(it.id) for it in (done, dead, later, later)] == [False, False, True, True]
+    with pytest.raises(SpillwayError, match=r"^CANCELLED"):
+        later.result()
+
+    async def main() -> list[Any]:
+        async with rig.async_demand() as demand:
+            own = await demand.add(1, delay_seconds=TOMORROW)
+            return [await demand.result(done.id), await demand.cancel(done.id), await own.cancel()]
+
+    assert asyncio.run(main()) == [0.5, False, True]
+
+
+def test_no_id_of_a_visitor_ends_the_stream(rig: Rig) -> None:
+    demand = rig.demand()
+    demand.add(None)
+    connection = demand._producer()._connection
+    for text in ("", "?", "\ud800", "\0", "🐍" * 512, "x" * 2**25):
+        for call in (demand.result, demand.cancel):
+            with pytest.raises(SpillwayError, match=r"^UNKNOWN_TICKET"):
+                call(text)
+    assert demand._producer()._connection is connection
+
+
+def test_waits_for_one_id_share_a_watch_that_outlives_a_reconnect(
+    rig: Rig, sent: list[str]
+) -> None:
+    proxy = rig.proxy(rig.producer_socket)
+    demand = rig.demand(socket=proxy.path)
+    ticket = demand.add(7)
+    for _ in range(20):
+        with pytest.raises(TimeoutError):
+            demand.result(ticket.id, timeout=0)
+    assert not ticket.done()
+    eventually(lambda: "watch" in sent)
+    assert sent.count("watch") == len(demand._producer()._entries) == 1
+    proxy.cut()
+    rig.work(echo)
+    assert demand.result(ticket.id) == 7
+
+
+@pytest.mark.demand(queue={"maxItems": 1, "overflow": "Wait"})
+def test_adds_that_wait_for_a_full_queue_hold_up_no_watch(rig: Rig) -> None:
+    demand = rig.demand()
+    producer, ticket = demand._producer(), demand.add(None)
+    assert ticket.cancel()
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(demand.add_many, range(10_000))
+        eventually(lambda: len(producer._unanswered) == producer._window.window_commands)
+        with pytest.raises(SpillwayError, match=r"^CANCELLED"):
+            ticket.result()
+        demand.close()
+
+
+def test_on_outcome_gets_only_its_own_adds_and_each_in_a_fresh_context(rig: Rig) -> None:
+    tenant: ContextVar[str] = ContextVar("tenant")
+    seen: SimpleQueue[tuple[str, str]] = SimpleQueue()
+
+    def handle(outcome: spillway.Outcome[str]) -> None:
+        seen.put((outcome.result(), tenant.get()))
+        tenant.set(outcome.result())
+
+    rig.work(echo)
+    tenant.set("at creation")
+    demand = rig.demand(on_outcome=handle)
+    tenant.set("at the add")
+    demand.result(rig.demand().add("foreign").id)
+    with demand._producer().lock:
+        demand._producer()._receive([pb.ProduceEvent(outcome={"number": 99})])
+    for text in ("first", "second"):
+        demand.add(text).result()
+        assert seen.get() == (text, "at creation")
+
+
+def test_close_does_not_wait_for_outcomes_that_nobody_wants(rig: Rig) -> None:
+    demand = rig.demand()
+    demand.add(1, delay_seconds=TOMORROW)
+    with pytest.raises(TimeoutError):
+        demand.add(2, delay_seconds=TOMORROW).result(timeout=0)
+    demand.close(TOMORROW)
+
+
+def test_close_waits_for_a_wanted_outcome(rig: Rig) -> None:
+    demand = rig.demand()
+    producer, ticket = demand._producer(), demand.add(7, watch=True)
+
+    def work(request: int) -> int:
+        eventually(lambda: producer._is_closed)
+        return request
+
+    rig.work(work)
+    demand.close(TOMORROW)
+    assert ticket.result() == 7
+
+
+@pytest.mark.demand(queue={"maxItems": 1, "overflow": "Wait"})
+def test_close_waits_for_an_add_in_flight(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("spillway._producer._FLUSH_SECONDS", TOMORROW)
+    demand = rig.demand()
+    producer, first = demand._producer(), demand.add(1)
+    with ThreadPoolExecutor(2) as pool:
+        adding = pool.submit(demand.add, 2)
+        eventually(lambda: producer._pending)
+        pool.submit(demand.close)
+        eventually(lambda: producer._is_closed)
+        rig.demand().cancel(first.id)
+        assert adding.result().id
+
+
+def test_a_program_exits_while_its_item_waits(rig: Rig) -> None:
+    source = f"spillway.Demand(NAME).add(1, delay_seconds={TOMORROW})"
+    assert rig.program(rig.producer_socket, source).wait() == 0
+
+
+def test_a_demand_that_a_reload_has_dropped_leaves_no_thread(rig: Rig) -> None:
+    before = set(threading.enumerate())
+    spillway.Demand(rig.name, socket=rig.producer_socket).add(None)
+    gc.collect()
+    eventually(lambda: set(threading.enumerate()) <= before)
