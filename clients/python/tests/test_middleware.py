@@ -1,8 +1,11 @@
 import asyncio
 import re
+import subprocess
+import sys
 import threading
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -65,15 +68,48 @@ def test_a_middleware_without_its_decorator_is_refused() -> None:
         Worker(middleware=around)
 
 
+def django_worker_of_the_page() -> str:
+    blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs/python.md").read_text(), re.S)
+    [shown] = [block for block in blocks if "django.setup()" in block]
+    return str(shown)
+
+
+# Django never closes a database in memory, so this test has one in a file.
+DJANGO_TEST = """
+import spillway.testing
+with spillway.testing.Environment():
+    import worker
+from django.db import connection
+from django.test import TestCase
+from django.test.runner import DiscoverRunner
+
+class Test(TestCase):
+    def test_the_transaction_outlives_an_attempt(self):
+        connection.cursor().execute("CREATE TABLE users AS SELECT 'ann' AS name")
+        with spillway.testing.Environment(worker.worker):
+            self.assertEqual(spillway.Demand("words").add_and_wait({"text": "to be"}), 2)
+        self.assertEqual(connection.cursor().execute("SELECT * FROM users").fetchone(), ("ann",))
+
+connection.settings_dict["TEST"]["NAME"] = "test.sqlite3"
+raise SystemExit(DiscoverRunner().run_tests(["__main__"]))
+"""
+
+
+def test_the_worker_of_the_page_runs_in_a_test_case_of_django(tmp_path: Path) -> None:
+    (tmp_path / "worker.py").write_text(django_worker_of_the_page())
+    command = [sys.executable, "-c", DJANGO_TEST]
+    run = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+    assert run.returncode == 0 and "Ran 1 test" in run.stderr, run.stderr
+
+
 @pytest.mark.parametrize("middleware", ["database", "None"])
 def test_the_middleware_of_the_page_makes_django_reconnect(rig: Rig, middleware: str) -> None:
-    page = (REPOSITORY / "docs/python.md").read_text()
-    [shown] = re.findall(r"@contextmanager\ndef database.*?\n\n\n", page, re.DOTALL)
+    [shown] = re.findall(r"def close_old.*?(?=worker =)", django_worker_of_the_page(), re.S)
     database = {"ENGINE": "django.db.backends.sqlite3", "NAME": str(rig.folder / "db.sqlite3")}
     source = f"""
 from contextlib import contextmanager
 from django.conf import settings
-from django.db import close_old_connections, connection
+from django.db import connection, connections
 settings.configure(DATABASES={{"default": {database}}})
 {shown}
 worker = spillway.Worker(middleware={middleware})
