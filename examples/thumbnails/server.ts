@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 import fastify, { type FastifyReply, type FastifyRequest } from "fastify";
-import { CML, Demand, type Outcome, SdkError, type WorkItemOptions } from "spillway";
+import { CML, Demand, ItemError, SdkError, WorkerError, type WorkItemOptions } from "spillway";
 import { type Thumbnail, ThumbnailRequestSchema, ThumbnailSchema } from "./gen/thumbnail_pb.ts";
 import { droppedLimitBytes, fileLimitBytes, waitLimitMs, widthRange } from "./limits.ts";
 import { graceMs, requiredVariable, runUntilSignal } from "./program.ts";
@@ -13,8 +13,6 @@ import { SignIn } from "./sign-in.ts";
 const port = Number(requiredVariable("PORT"));
 const host = process.env["HOST"] ?? "127.0.0.1";
 
-const socketPath = requiredVariable("SPILLWAY_SOCKET");
-CML.Config.useSidecar(socketPath);
 CML.Config.onWarning((warning) => console.error(`${warning.code}: ${warning.message}`));
 
 const demand = new Demand({
@@ -22,7 +20,6 @@ const demand = new Demand({
   request: ThumbnailRequestSchema,
   response: ThumbnailSchema,
 });
-demand.announce();
 
 /** HTTP status of each reason a worker gives; anything else is a fault on this side. */
 const statusByCode: Readonly<Record<string, number>> = {
@@ -80,7 +77,7 @@ for (const [url, file, type] of pageFiles) {
   );
 }
 
-const signIn = new SignIn(socketPath);
+const signIn = new SignIn();
 signIn.addTo(app);
 
 app.post<{ Querystring: { width?: string; name?: string } }>(
@@ -118,9 +115,12 @@ app.post<{ Querystring: { width?: string; name?: string } }>(
     const limit = setTimeout(stop, waitLimitMs);
     try {
       const asked = { image: request.body, width, name };
-      const outcome = await outcomeOf(asked, { options, signal: over.signal });
-      if (outcome.kind === "result") await signIn.keep(request, { name, ...outcome.result });
-      return answer(reply, outcome);
+      const thumbnail = await thumbnailOf(asked, options, over.signal);
+      await signIn.keep(request, { name, ...thumbnail });
+      return sendThumbnail(reply, thumbnail);
+    } catch (error) {
+      if (error !== over.signal.reason) throw error;
+      return refuse(reply, 504, "NO_WORKER", `No worker finished within ${waitLimitMs / 1_000} s.`);
     } finally {
       clearTimeout(limit);
       reply.raw.off("close", stop);
@@ -138,52 +138,40 @@ app.get("/thumbnails", (_request, reply) =>
 );
 
 /** Adds the item; again when its queue was lost with a sidecar: making it twice harms nobody. */
-async function outcomeOf(
+async function thumbnailOf(
   request: { image: Buffer; width: number; name: string },
-  { options, signal }: { options: WorkItemOptions; signal: AbortSignal },
-): Promise<Outcome<Thumbnail>> {
+  options: WorkItemOptions,
+  signal: AbortSignal,
+): Promise<Thumbnail> {
   for (;;) {
-    const ticket = demand.addWorkItem(request, options);
-    const cancel = (): void => ticket.cancel();
-    signal.addEventListener("abort", cancel, { once: true });
-    if (signal.aborted) {
-      cancel();
-    }
-    const outcome = await ticket.outcome;
-    signal.removeEventListener("abort", cancel);
-    if (outcome.kind !== "system" || outcome.system.code !== "QUEUE_LOST" || signal.aborted) {
-      return outcome;
+    const item = await demand.add(request, options);
+    try {
+      return await item.result({ signal });
+    } catch (error) {
+      if (signal.aborted) await item.cancel();
+      if (!(error instanceof ItemError && error.code === "QUEUE_LOST")) throw error;
     }
   }
 }
 
-function answer(reply: FastifyReply, outcome: Outcome<Thumbnail>): FastifyReply {
-  switch (outcome.kind) {
-    case "result": {
-      const { image, width, height, madeBy } = outcome.result;
-      return reply
-        .type("image/webp")
-        .header("thumbnail-made-by", madeBy)
-        .header("thumbnail-size", `${width}x${height}`)
-        .header("cache-control", "no-store")
-        .send(Buffer.from(image));
-    }
-    case "error": {
-      const { code, message } = outcome.error;
-      return refuse(reply, statusByCode[code] ?? 502, code, message);
-    }
-    case "system": {
-      const { code, message } = outcome.system;
-      return code === "CANCELLED"
-        ? refuse(reply, 504, "NO_WORKER", `No worker finished within ${waitLimitMs / 1_000} s.`)
-        : refuse(reply, 503, code, message);
-    }
-  }
+function sendThumbnail(reply: FastifyReply, thumbnail: Thumbnail): FastifyReply {
+  const { image, width, height, madeBy } = thumbnail;
+  return reply
+    .type("image/webp")
+    .header("thumbnail-made-by", madeBy)
+    .header("thumbnail-size", `${width}x${height}`)
+    .header("cache-control", "no-store")
+    .send(Buffer.from(image));
 }
 
 app.setErrorHandler((error: Error, _request, reply) => {
-  // There is no table, or it is busy: thumbnails are made all the same.
-  if (error instanceof SdkError) return refuse(reply, 503, error.code, error.message);
+  if (error instanceof WorkerError) {
+    return refuse(reply, statusByCode[error.code] ?? 502, error.code, error.message);
+  }
+  // The queue has refused the item, or the table of sessions is missing or busy.
+  if (error instanceof ItemError || error instanceof SdkError) {
+    return refuse(reply, 503, error.code, error.message);
+  }
   console.error(error);
   return refuse(reply, 500, "INTERNAL", "The web program failed; its output says more.");
 });

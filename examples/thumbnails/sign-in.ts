@@ -23,9 +23,9 @@ interface Kept {
 export class SignIn {
   readonly #sessions: SessionCacheManager;
 
-  /** @param socketPath the sidecar, which makes the table of the tier `sessions`. */
-  constructor(socketPath: string) {
-    this.#sessions = new SessionCacheManager({ sidecar: { socketPath, tier: "sessions" } });
+  /** The sidecar makes the table of the tier `sessions`. */
+  constructor() {
+    this.#sessions = new SessionCacheManager({ sidecar: { tier: "sessions" } });
   }
 
   /** Adds the routes: `/user` tells who is signed in. */

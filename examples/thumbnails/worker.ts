@@ -3,11 +3,10 @@ import { hostname } from "node:os";
 import { Capability, CML } from "spillway";
 import { ThumbnailRequestSchema, ThumbnailSchema } from "./gen/thumbnail_pb.ts";
 import { makeThumbnail } from "./make-thumbnail.ts";
-import { graceMs, requiredVariable, runUntilSignal } from "./program.ts";
+import { graceMs, runUntilSignal } from "./program.ts";
 
 const madeBy = `${hostname()}/${process.pid}`;
 
-CML.Config.useSidecar(requiredVariable("SPILLWAY_SOCKET"));
 CML.Config.onWarning((warning) => console.error(`${warning.code}: ${warning.message}`));
 
 const thumbnails = new Capability(

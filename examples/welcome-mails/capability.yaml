@@ -6,7 +6,7 @@ metadata:
   name: welcome-mails
 spec:
   contract:
-    json: welcome-mail
+    json: welcome-mails
   # Every program of apps.yaml with this label is a worker.
   selector:
     matchLabels: { app: worker }

@@ -6,7 +6,7 @@ metadata:
 spec:
   # What the items are. Workers with the same contract find this queue.
   contract:
-    json: welcome-mail
+    json: welcome-mails
   # Every program of apps.yaml with this label is a producer. They share one queue.
   selector:
     matchLabels: { app: producer }

@@ -1,35 +1,40 @@
-/** The packed package: the README's programs run with it as they stand there, beside sidecars. */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+/** The packed packages: the README's files and commands run with them exactly as they stand there. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
-import { stringify } from "yaml";
+import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { usersFolder } from "../support/packed-package.ts";
 import { nameOf } from "../support/page-reader.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { UpProcess } from "../support/up-process.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 import { top } from "../tidy/tree.ts";
 
 const cwd = usersFolder();
 
-test("the README's producer gets its result from the README's worker", async () => {
+test("the README's worker does the job of the README's producer, which then exits", async () => {
   const page = readFileSync(join(top, "README.md"), "utf8");
-  const folder = join(cwd, "mails");
-  mkdirSync(folder);
-  for (const block of blocksOf(page).filter(({ language }) => language !== "sh")) {
+  const blocks = blocksOf(page);
+  for (const block of blocks.filter(({ language }) => language !== "sh")) {
     const name = nameOf(page, block) ?? expect.fail(`line ${block.line} is no file that runs`);
-    writeFileSync(join(folder, name), block.text);
+    writeFileSync(join(cwd, name), block.text);
   }
-  const apps = ["producer", "worker"].map((name) => {
-    return { name, labels: { app: name }, command: ["node", `${name}.ts`] };
+  // `npm install` makes this file.
+  writeFileSync(join(cwd, "package.json"), "{}");
+  const commands = blocks.findLast(({ language }) => language === "sh")?.text ?? "";
+  const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("npm_"));
+  const env = { ...Object.fromEntries(inherited), XDG_RUNTIME_DIR: temporaryFolder() };
+  const shell = spawn("sh", ["-ec", commands], { cwd, env, detached: true });
+  const closed = once(shell, "close");
+  onTestFinished(async () => {
+    process.kill(-Number(shell.pid), "SIGINT");
+    await closed;
   });
-  writeFileSync(join(folder, "apps.yaml"), stringify({ apps }));
-  writeFileSync(join(folder, "package.json"), JSON.stringify({ type: "module" }));
+  let output = "";
+  for (const stream of [shell.stdout, shell.stderr]) stream.on("data", (it) => (output += it));
 
-  const sidecar = [process.execPath, join(top, "dist/sidecar/main.js")];
-  const up = new UpProcess({ folder, runtimeFolder: temporaryFolder(), sidecar });
-  await eventually(() => expect(up.stdout).toMatch(/producer-0 .*sent to ann@example.com/) ?? true);
-  up.child.kill("SIGTERM");
-  expect(await up.ended).toBe(0);
+  await eventually(() => expect(output).toMatch(/worker-0 .*sent to ann@example.com/) ?? true);
+  await eventually(() => expect(output).toContain("producer-0 ended (exit code 0)") ?? true);
+  expect(output).not.toContain("Warning");
 });

@@ -1,6 +1,7 @@
 /** Installs the npm packages as a user gets them: the packed files and their dependencies. */
 import { execFileSync } from "node:child_process";
 import {
+  chmodSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -53,7 +54,12 @@ export function installPacked(
     const own = join(folder, "node_modules", name);
     mkdirSync(own, { recursive: true });
     execFileSync("tar", ["-xf", packedArchive(name), "--strip-components=1"], { cwd: own });
-    const { dependencies } = JSON.parse(readFileSync(join(own, "package.json"), "utf8"));
+    const { dependencies, bin = {} } = JSON.parse(readFileSync(join(own, "package.json"), "utf8"));
+    for (const [command, path] of Object.entries<string>(bin)) {
+      mkdirSync(join(folder, "node_modules/.bin"), { recursive: true });
+      chmodSync(join(own, path), 0o755);
+      symlinkSync(join(own, path), join(folder, "node_modules/.bin", command));
+    }
     for (const dependency of Object.keys(dependencies)) linked.add(dependency);
   }
   for (const name of linked) {

@@ -116,8 +116,8 @@ ${table(["code", "status", "what has happened", "what to do"], problems)}
 
 ## System outcomes
 
-An item can finish without a result and without an error of the worker. Its outcome then has one of these codes. In the SDK, an item
-that was refused when it was added has such an outcome too, with a code from the table above.
+An item can finish without a result and without an error of the worker. Its outcome then has one of these codes. The SDKs throw these
+codes, and those of the table above, as \`ItemError\` in TypeScript and as \`SpillwayError\` in Python.
 
 ${table(
   ["code", "meaning"],
@@ -143,6 +143,27 @@ ${wordTable("cli/inspect/problem.ts", "problemCodes")}
 The SDK throws them as \`SdkError\`, with the code in \`code\`.
 
 ${wordTable("clients/typescript/sdk-error.ts", "SdkErrorCode")}
+
+An \`ItemError\` may also have one of these codes, which come from the client itself:
+
+${table(
+  ["code", "meaning"],
+  [
+    [
+      "`SIDECAR_UNREACHABLE`",
+      "The sidecar has not responded for 60 s, or for 20 s to a lookup or a cancel.",
+    ],
+    [
+      "`DEMAND_CLOSED`",
+      "The program has closed the Demand. An item that was accepted continues in the sidecar.",
+    ],
+    ["`INVALID_RESULT`", "The program's contract cannot decode the result."],
+    [
+      "`ITERATION_FAILED`",
+      "The iterable of `addMany`, or the function for its options, has thrown an error.",
+    ],
+  ],
+)}
 
 The [Python client](python.md#errors) raises \`SpillwayError\`. It also has these codes:
 

@@ -8,7 +8,7 @@ NEW_USERS = [
     {"to": "cleo@example.com", "name": "Cleo"},
 ]
 
-mails = spillway.Demand("welcome-mails", spillway.JsonContract("welcome-mail"))
+mails = spillway.Demand("welcome-mails")
 
 # Adding a mail does not wait for a worker: it returns a ticket.
 # Both replicas of this program add every mail. With the same key they get the same ticket.

@@ -5,7 +5,7 @@ import spillway
 worker = spillway.Worker()
 
 
-@worker.capability("welcome-mails", spillway.JsonContract("welcome-mail"))
+@worker.capability("welcome-mails")
 def send(mail):
     # Your work goes here. When it raises an exception, the mail is tried again.
     subject = f"Welcome, {mail['name']}!"

@@ -1,5 +1,5 @@
 /** Asks for a welcome mail to each new user, then prints the results. */
-import { CML, Demand } from "spillway";
+import { Demand } from "spillway";
 import type { Sent, WelcomeMail } from "./worker.ts";
 
 const newUsers = [
@@ -8,19 +8,17 @@ const newUsers = [
   { to: "cleo@example.com", name: "Cleo" },
 ];
 
-// The program talks only to its own sidecar.
-CML.Config.useSidecar(process.env.SPILLWAY_SOCKET ?? "");
+const mails = new Demand<WelcomeMail, Sent>("welcome-mails");
 
-const mails = new Demand<WelcomeMail, Sent>({ name: "welcome-mails", json: "welcome-mail" });
-mails.announce();
+// Adding a mail waits only for the queue, and not for a worker. It throws if the queue refuses it.
+// Both replicas of this program add every mail. With the same key they get the same item.
+const items = await mails.addMany(newUsers, (user) => ({ idempotencyKey: user.to }));
 
-// Adding a mail does not wait for a worker: it returns a ticket.
-// Both replicas of this program add every mail. With the same key they get the same ticket.
-const tickets = newUsers.map((user) => mails.addWorkItem(user, { idempotencyKey: user.to }));
-
-for (const ticket of tickets) {
-  const outcome = await ticket.outcome;
-  if (outcome.kind === "result") console.log(`sent: ${outcome.result.subject}`);
-  else console.log("not sent:", outcome);
+// You need not wait for the results, but you can.
+for (const item of items) {
+  try {
+    console.log(`sent: ${(await item.result()).subject}`);
+  } catch (error) {
+    console.log("not sent:", error);
+  }
 }
-await mails.close();

@@ -33,14 +33,10 @@ let adds = 0;
 let stopTrickle: () => Promise<number>;
 let release: () => Promise<number>;
 
-function add(fairnessKey: string, request = value): Promise<string> {
+function add(fairnessKey: string, request = value): Promise<unknown> {
   const index = adds++ % names.length;
-  let demand = demands[index];
-  if (demand === undefined) {
-    demand = demands[index] = new Demand({ ...contract, name: names[index] ?? "" });
-    demand.announce();
-  }
-  return demand.addWorkItem({ value: request }, { fairnessKey }).id;
+  const demand = (demands[index] ??= new Demand({ ...contract, name: names[index] ?? "" }));
+  return demand.add({ value: request }, { fairnessKey });
 }
 
 async function fill(count: number, keys: number): Promise<void> {

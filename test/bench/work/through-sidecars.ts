@@ -125,12 +125,7 @@ export const sdkSystem: WorkSystem = {
   produce(setup) {
     CML.Config.useSidecar(socketsOf(setup).producer);
     const demand = new Demand(contract);
-    demand.announce();
-    const producer = producerOf(async (value) => {
-      const outcome = await demand.addWorkItem({ value }).outcome;
-      if (outcome.kind !== "result") throw new Error(`an item failed: ${JSON.stringify(outcome)}`);
-      return outcome.result.value.length;
-    });
+    const producer = producerOf(async (value) => (await demand.addAndWait({ value })).value.length);
     return Promise.resolve(producer);
   },
   provide(setup, _address, value) {
