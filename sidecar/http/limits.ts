@@ -30,6 +30,12 @@ export const apiLimits = {
   progressLength: 256,
   /** Items that one call adds, or leases that one call settles. */
   batchItems: 1_000,
+  /**
+   * The adds that the batches of one Demand have in flight, and their JSON. The windows of 64 pods
+   * fit into a queue's limits on waiting adds.
+   */
+  batchWindowAdds: 250,
+  batchWindowBytes: 1024 * 1024,
   pullItems: 100,
   /** Bytes of JSON after which a pull takes no further item. */
   pullJsonLength: 16 * 1024 * 1024,

@@ -1,4 +1,3 @@
-import type { Socket } from "node:net";
 import type { FastifyInstance, FastifyReply } from "fastify";
 import type { PayloadCodec } from "../../../contract/contract.ts";
 import { type WorkContext, contractOf } from "./work-context.ts";
@@ -18,6 +17,7 @@ import {
   problemResponses,
 } from "../../../http/bodies/response-schemas.ts";
 import { closedObject, nameSchema } from "../../../http/bodies/schemas.ts";
+import type { Result } from "../../../refusals/refusal.ts";
 import { itemStateSchema } from "./item-schemas.ts";
 
 interface BatchEntry {
@@ -26,12 +26,37 @@ interface BatchEntry {
   readonly options?: AddOptionsInput;
 }
 
-type EntryResponse =
-  | { readonly ticket: string; readonly state: string }
-  | { readonly problem: ProblemBody };
+interface Added {
+  readonly ticket: string;
+  readonly state: string;
+}
+
+type EntryResponse = Added | { readonly problem: ProblemBody };
+
+/**
+ * The adds in flight of all batches of one Demand. They share it, because a window for each batch
+ * would let a few of them exceed the queue's limits on pending adds, and be refused.
+ */
+interface Window {
+  adds: number;
+  bytes: number;
+}
+
+interface Target {
+  readonly demand: string;
+  readonly codec: PayloadCodec;
+  readonly window: Window;
+}
+
+interface PendingEntry {
+  /** Aborting it withdraws the add, if that still waits. */
+  readonly wait: AbortController;
+  readonly added: Promise<Result<Added>>;
+}
 
 /** Adds up to 1,000 items in order, and responds with a ticket or a problem for each. */
 export function batchRoute(app: FastifyInstance, context: WorkContext): void {
+  const windows = new Map<string, Window>();
   app.route<{ Params: { demand: string }; Body: { items: readonly BatchEntry[] } }>({
     method: "POST",
     url: "/v1/demands/:demand/items/batch",
@@ -39,7 +64,7 @@ export function batchRoute(app: FastifyInstance, context: WorkContext): void {
     schema: {
       tags: ["Work, producer side"],
       operationId: "addItems",
-      summary: "Adds several items. Each gets its own ticket or error.",
+      summary: "Adds several items, in order. Each gets its own ticket or error.",
       params: closedObject({ demand: nameSchema }, ["demand"]),
       body: closedObject(
         {
@@ -80,58 +105,70 @@ export function batchRoute(app: FastifyInstance, context: WorkContext): void {
       const { demand } = request.params;
       const contract = contractOf(context.node.work, "demand", demand);
       if (!contract.ok) return sendProblem(reply, contract.refusal);
-      const target = { demand, codec: contract.value.request };
+      const window = windows.get(demand) ?? { adds: 0, bytes: 0 };
+      windows.set(demand, window);
+      const target = { demand, codec: contract.value.request, window };
       return reply.send({ items: await addEntries(context, reply, target, request.body.items) });
     },
   });
 }
 
+/**
+ * Starts the adds in order without waiting for their replies, so that one round trip to the backup
+ * commits many. The queue accepts them in that order, also if they wait for capacity. A batch
+ * always has one add in flight, and more while they fit into the window.
+ */
 async function addEntries(
   context: WorkContext,
   reply: FastifyReply,
-  target: Pick<EntryContext, "demand" | "codec">,
+  target: Target,
   entries: readonly BatchEntry[],
 ): Promise<EntryResponse[]> {
-  const { socket } = reply.request;
+  const items: EntryResponse[] = [];
+  const pending: PendingEntry[] = [];
   let isDisconnected = false;
-  let wait: AbortController | undefined;
   onClientGone(reply, () => {
     isDisconnected = true;
-    wait?.abort();
+    // The newest goes first. Otherwise a small add could overtake a large one that was withdrawn.
+    for (const { wait } of pending.toReversed()) wait.abort();
   });
-  const items: EntryResponse[] = [];
+  // An entry's timeout starts when it is the oldest, so a queue that moves takes the whole batch.
+  const finish = async ({ wait, added }: PendingEntry): Promise<void> => {
+    const result = await addWithTimeout(context, reply.request.socket, wait, () => added);
+    pending.shift();
+    items.push(result.ok ? result.value : { problem: problemBody(result.refusal) });
+  };
   for (const [index, entry] of entries.entries()) {
-    wait = new AbortController();
-    const at = `items[${String(index)}]`;
-    items.push(await addEntry(context, { ...target, at, wait, socket }, entry));
-    // The client has disconnected. Items that were already added stay in the queue.
+    while (pending[0] !== undefined && !fits(target.window, entry)) await finish(pending[0]);
+    // Items that were already added stay in the queue.
     if (isDisconnected) break;
+    const wait = new AbortController();
+    pending.push({ wait, added: addEntry(context, target, { ...entry, index }, wait.signal) });
   }
+  while (pending[0] !== undefined) await finish(pending[0]);
   return items;
 }
 
-interface EntryContext {
-  readonly demand: string;
-  readonly codec: PayloadCodec;
-  readonly at: string;
-  readonly wait: AbortController;
-  readonly socket: Socket;
+function fits({ adds, bytes }: Window, { request }: BatchEntry): boolean {
+  return adds < apiLimits.batchWindowAdds && bytes + request.length <= apiLimits.batchWindowBytes;
 }
 
-async function addEntry(
-  context: WorkContext,
-  entryContext: EntryContext,
-  entry: BatchEntry,
-): Promise<EntryResponse> {
-  const { demand, codec, at, wait, socket } = entryContext;
+function addEntry(
+  { node }: WorkContext,
+  { demand, codec, window }: Target,
+  entry: BatchEntry & { readonly index: number },
+  signal: AbortSignal,
+): PendingEntry["added"] {
+  const at = `items[${String(entry.index)}]`;
   const options = addOptionsOfJson(entry.options ?? {}, `${at}.options`);
-  if (!options.ok) return { problem: problemBody(options.refusal) };
+  if (!options.ok) return Promise.resolve(options);
   const payload = payloadFromJson(codec, entry.request, `${at}.request`);
-  if (!payload.ok) return { problem: problemBody(payload.refusal) };
-  const added = await addWithTimeout(context, socket, wait, (signal) =>
-    context.node.work.add(demand, payload.value, options.value, signal),
-  );
-  return added.ok
-    ? { ticket: added.value.ticket, state: added.value.state }
-    : { problem: problemBody(added.refusal) };
+  if (!payload.ok) return Promise.resolve(payload);
+  const added = node.work.add(demand, payload.value, options.value, signal);
+  window.adds += 1;
+  window.bytes += entry.request.length;
+  return added.finally(() => {
+    window.adds -= 1;
+    window.bytes -= entry.request.length;
+  });
 }
