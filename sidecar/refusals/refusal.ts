@@ -71,6 +71,31 @@ export interface Refusal {
   readonly retryAfterMs?: number;
 }
 
+const selectedKinds = {
+  Demand: ["UNKNOWN_DEMAND", "A pod, also a worker's, can add items only to"],
+  Capability: ["UNKNOWN_CAPABILITY", "A pod can work only for"],
+  SessionTier: ["UNKNOWN_TIER", "A pod can use only"],
+} as const;
+
+/**
+ * The refusal for a resource that this pod does not have. A sidecar never learns of resources that
+ * do not select its pod, so it cannot tell a wrong name from a wrong selector.
+ * @param known the names of the pod's resources of this kind.
+ */
+export function unknownResource(
+  kind: keyof typeof selectedKinds,
+  name: string,
+  known: readonly string[],
+): ReturnType<typeof refusal> {
+  const [code, rule] = selectedKinds[kind];
+  return refusal(
+    code,
+    `This pod has no ${kind} ${name}. It has: ${known.slice(0, 10).join(", ") || "none"}. ` +
+      `${rule} a ${kind} whose spec.selector matches the pod's labels. Check the name, and ` +
+      "change the selector or the labels so that they match.",
+  );
+}
+
 /** The response to every call once the listener is closing. */
 export const shuttingDown: Refusal = { code: "DRAINING", detail: "The sidecar is ending." };
 

@@ -1,6 +1,6 @@
 /** The session tiers of which this node is a front, a relay or a relief pod. */
 import { realHostClock } from "../../runtime/clock.ts";
-import { type Result, refusal } from "../refusals/refusal.ts";
+import { type Result, unknownResource } from "../refusals/refusal.ts";
 import type { OpenStore } from "./store/relief-store.ts";
 import { PodSessions } from "./local/pod-sessions.ts";
 import { RedisListener } from "./api/redis/listener.ts";
@@ -173,13 +173,8 @@ export class Tiers implements SessionService {
     return { host, sessions: shared, shared, redis };
   }
 
-  #unknown(name: string): ReturnType<typeof refusal> {
-    const known = [...this.#fronts.keys()].slice(0, 10).join(", ") || "none";
-    return refusal(
-      "UNKNOWN_TIER",
-      `This pod has no SessionTier ${name}. It has: ${known}. Check the name and the ` +
-        "SessionTier's selector.",
-    );
+  #unknown(name: string): Result<never> {
+    return unknownResource("SessionTier", name, [...this.#fronts.keys()]);
   }
 }
 

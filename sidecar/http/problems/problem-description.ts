@@ -41,13 +41,13 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
     meaning:
       "The sidecar has no Demand of this name for your program, or the ticket belongs to a Demand that it does not have.",
     remedy:
-      "`GET /v1/demands` lists the ones it has. Compare the Demand's selector with the labels of your program.",
+      "`GET /v1/demands` lists the ones it has. The Demand's `spec.selector` must match the labels of every pod that adds items, also those of a worker that does.",
   },
   UNKNOWN_CAPABILITY: {
     title: "Unknown capability",
     meaning: "The sidecar has no Capability of this name for your program.",
     remedy:
-      "`GET /v1/capabilities` lists the ones it has. Compare the Capability's selector with the labels of your program.",
+      "`GET /v1/capabilities` lists the ones it has. The Capability's `spec.selector` must match the labels of your pod.",
   },
   UNKNOWN_TICKET: {
     title: "Unknown ticket",
@@ -169,7 +169,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
     title: "Unknown tier",
     meaning: "The sidecar has no SessionTier of this name for your program.",
     remedy:
-      "`GET /v1/tiers` lists the ones it has. Compare the SessionTier's selector with the labels of your program.",
+      "`GET /v1/tiers` lists the ones it has. The SessionTier's `spec.selector` must match the labels of your pod.",
   },
   UNKNOWN_SESSION: {
     title: "Unknown session",

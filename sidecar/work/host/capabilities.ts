@@ -1,4 +1,4 @@
-import { type Result, refusal } from "../../refusals/refusal.ts";
+import { type Result, unknownResource } from "../../refusals/refusal.ts";
 import type {
   NotReadyReason,
   CapabilityView,
@@ -152,13 +152,8 @@ export class Capabilities implements ProviderService {
     return undefined;
   }
 
-  #unknown(name: string): ReturnType<typeof refusal> {
-    const existing = [...this.#hosts.keys()].slice(0, 10).join(", ") || "none";
-    return refusal(
-      "UNKNOWN_CAPABILITY",
-      `This pod has no Capability ${name}. It has: ${existing}. Check the name and the ` +
-        "Capability's selector.",
-    );
+  #unknown(name: string): Result<never> {
+    return unknownResource("Capability", name, [...this.#hosts.keys()]);
   }
 }
 

@@ -1,7 +1,7 @@
 import type { DemandReport } from "../../reports/demand-report.ts";
 import { isNodeId } from "../../../runtime/pure/node-id.ts";
 import { removedRetentionMs } from "../../terms/term-authority.ts";
-import { type Result, refusal } from "../../refusals/refusal.ts";
+import { type Result, refusal, unknownResource } from "../../refusals/refusal.ts";
 import type {
   AddOptions,
   ClockReadings,
@@ -366,15 +366,8 @@ export class Demands {
   }
 
   #unknown(name: string): ReturnType<typeof refusal> {
-    const known =
-      this.configured
-        .map((host) => host.name)
-        .slice(0, 10)
-        .join(", ") || "none";
-    return refusal(
-      "UNKNOWN_DEMAND",
-      `This pod has no Demand ${name}. It has: ${known}. Check the name and the Demand's selector.`,
-    );
+    const known = this.configured.map((host) => host.name);
+    return unknownResource("Demand", name, known);
   }
 }
 

@@ -3,7 +3,7 @@ import type { Logger } from "../../../../runtime/index.ts";
 import type { StreamRegistry } from "../../../http/server/event-stream.ts";
 import type { WorkService } from "../../service/work-service.ts";
 import type { ResolvedContract } from "../../../contract/contract.ts";
-import type { Result } from "../../../refusals/refusal.ts";
+import { refusal, type Result } from "../../../refusals/refusal.ts";
 
 /** The dependencies of the work routes. */
 export interface WorkContext extends BudgetContext {
@@ -19,14 +19,13 @@ export interface StreamingContext extends WorkContext {
 
 /** Refusals: UNKNOWN_DEMAND, UNKNOWN_CAPABILITY. */
 export function contractOf(
-  work: Pick<WorkService, "contractOf">,
+  work: Pick<WorkService, "contractOf" | "demand" | "capability">,
   owner: "demand" | "capability",
   name: string,
 ): Result<ResolvedContract> {
   const contract = work.contractOf(owner, name);
   if (contract !== undefined) return { ok: true, value: contract };
-  const list = owner === "demand" ? "demands" : "capabilities";
-  const detail = `This node has no ${owner} ${name}; GET /v1/${list} lists those it has.`;
-  const code = owner === "demand" ? "UNKNOWN_DEMAND" : "UNKNOWN_CAPABILITY";
-  return { ok: false, refusal: { code, detail } };
+  // The node words the refusal, so that it is the same for every call.
+  const found = work[owner](name);
+  return found.ok ? refusal("INTERNAL", `The ${owner} ${name} has no contract.`) : found;
 }

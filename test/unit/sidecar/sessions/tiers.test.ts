@@ -20,7 +20,8 @@ describe("tiers", () => {
 
   test("that do not exist are refused with the names of those that do", async () => {
     const { tiers } = await tierRig();
-    const refusal = { code: "UNKNOWN_TIER", detail: expect.stringContaining("It has: web") };
+    const detail = expect.stringMatching(/It has: web\..*spec\.selector/);
+    const refusal = { code: "UNKNOWN_TIER", detail };
     expect(tiers.tier("other")).toMatchObject({ refusal });
     expect(tiers.sessions("other")).toMatchObject({ refusal });
   });
