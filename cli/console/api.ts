@@ -121,7 +121,7 @@ export interface DemandDetail extends Coverage {
   readonly problems: readonly ProblemView[];
   /** The steps of the last hour, the oldest first, from the first one that any pod knows. */
   readonly history: readonly HistoryPoint[];
-  /** Dead items by code, the most frequent first. */
+  /** Dead items by code or by message, the most frequent first. */
   readonly failures: readonly FailureGroup[];
   /** The same for the items that wait for a retry. */
   readonly retries: readonly FailureGroup[];
@@ -153,7 +153,10 @@ export interface HistoryPoint {
 }
 
 export interface FailureGroup {
+  /** It selects the group in a filter or a change. */
   readonly code: string;
+  /** It is shown instead of the code, if there is one. */
+  readonly title?: string;
   readonly count: number;
   readonly lastAtMs: number;
 }

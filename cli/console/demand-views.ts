@@ -1,6 +1,12 @@
-/** The pages Overview, Demand and Workers. They need no token of a sidecar. */
+/** The pages Overview, Demand and Workers. Only the messages of errors need a token. */
 import { CodedError } from "../../runtime/pure/coded-error.ts";
-import { fetchActivity, type Problem, withNames } from "../inspect/index.ts";
+import {
+  fetchActivity,
+  type Fetched,
+  fetchErrorMessages,
+  type Problem,
+  withNames,
+} from "../inspect/index.ts";
 import type { Coverage, DemandDetail, Overview, WorkerList } from "./api.ts";
 import { demandRow, queueRows, queuesByDemand, workerRows } from "./demand-rows.ts";
 import { mergeFailures, mergeHistory } from "./merge-activity.ts";
@@ -28,6 +34,7 @@ export async function readDemand(source: ConsoleSource, name: string): Promise<D
   const demand = status.demands.find((it) => it.name === name);
   if (demand === undefined) throw unknownDemand(name);
   const { activity, ...coverage } = await readActivity(found, { demand: name, steps: true });
+  const messages = await readMessages(found, name, activity);
   const queues = queuesByDemand(status.sidecars).get(name) ?? [];
   const { replication } = demand;
   const concerns = ({ code, text }: Problem): boolean =>
@@ -40,8 +47,8 @@ export async function readDemand(source: ConsoleSource, name: string): Promise<D
     response: demand.response,
     problems: namedProblems(status).filter(concerns),
     history: mergeHistory(activity, coverage.silent.length),
-    failures: mergeFailures(activity),
-    retries: mergeFailures(activity, "retries"),
+    failures: mergeFailures(activity, "failures", messages),
+    retries: mergeFailures(activity, "retries", messages),
     limited: demand.limited,
     schedules: demand.schedules ?? [],
     replication: replication && {
@@ -65,14 +72,34 @@ export async function readWorkers(source: ConsoleSource): Promise<WorkerList> {
 /** Without the right to forward ports, the page still shows what the resources say. */
 async function readActivity(found: Queues, query: Parameters<typeof fetchActivity>[1]) {
   const { responses, silent } = await queryQueues(found, (endpoint) =>
-    fetchActivity(endpoint, query).catch((error: unknown) => {
-      if (!(error instanceof CodedError) || error.code !== "FORBIDDEN") throw error;
-      return { ok: false, reason: error.message } as const;
-    }),
+    fetchActivity(endpoint, query).catch(unlessForbidden),
   );
   const byPod = new Map([...silent, ...found.status.silent].map((it) => [it.pod, it]));
   const coverage: Coverage = { readAtMs: found.status.readAtMs, silent: [...byPod.values()] };
   return { ...coverage, activity: responses };
+}
+
+/** Asks only the pods that have such groups. Without a token, the page shows their codes. */
+async function readMessages(
+  found: Queues,
+  demand: string,
+  activity: Awaited<ReturnType<typeof readActivity>>["activity"],
+): Promise<Map<string, string>> {
+  const grouping = activity.filter(({ queues }) =>
+    queues.some(({ failures, retries }) => [...failures, ...retries].some((it) => it.byMessage)),
+  );
+  const endpoints = found.endpoints.filter((it) =>
+    grouping.some((pod) => pod.nodeId === it.nodeId),
+  );
+  const { responses } = await queryQueues({ ...found, endpoints }, (endpoint) =>
+    fetchErrorMessages(endpoint, demand).catch(unlessForbidden),
+  );
+  return new Map(responses.flatMap(({ messages }) => Object.entries(messages)));
+}
+
+function unlessForbidden(error: unknown): Fetched<never> {
+  if (!(error instanceof CodedError) || error.code !== "FORBIDDEN") throw error;
+  return { ok: false, reason: error.message };
 }
 
 function pauseHint(

@@ -49,7 +49,7 @@ export async function redriveCode(
   return {
     changed: redriven,
     problems: [
-      ...(left === 0 ? [] : [`Still dead with this code, ${why}: ${left}.`]),
+      ...(left === 0 ? [] : [`Still dead with this error, ${why}: ${left}.`]),
       ...(skipped ? [`Skipped, because their unique keys have newer requests: ${skipped}.`] : []),
       ...unreached("Items", silent, problems),
     ],

@@ -107,16 +107,36 @@ function quantileMs(
   return lowerMs;
 }
 
+/**
+ * Errors without a code get a row for each message. If those rows do not cover all their items, a
+ * row for the whole code is added.
+ * @param messages by the codes of their groups.
+ */
 export function mergeFailures(
   pods: readonly ReportedActivity[],
   kind: "failures" | "retries" = "failures",
+  messages: ReadonlyMap<string, string> = new Map(),
 ): FailureGroup[] {
   const all = pods.flatMap(({ queues }) => queues.flatMap((queue) => queue[kind]));
-  return [...Map.groupBy(all, ({ code }) => code)]
-    .map(([code, groups]) => ({
-      code,
-      count: sumOf(groups, ({ count }) => count) ?? 0,
-      lastAtMs: Math.max(...groups.map(({ lastAtMs }) => lastAtMs)),
-    }))
+  return sumByCode(all)
+    .flatMap((whole) => {
+      const ofCode = all.filter(({ code }) => code === whole.code);
+      const parts = sumByCode(ofCode.flatMap(({ byMessage = [] }) => byMessage)).map((part) => {
+        const message = messages.get(part.code);
+        if (message === undefined) return part;
+        return { ...part, title: `${whole.code}: ${message || "(no message)"}` };
+      });
+      if (parts.length === 0) return [whole];
+      const isCovered = sumOf(parts, ({ count }) => count) === whole.count;
+      return isCovered ? parts : [{ ...whole, title: `${whole.code} (all messages)` }, ...parts];
+    })
     .sort((left, right) => right.count - left.count || (left.code < right.code ? -1 : 1));
+}
+
+function sumByCode(all: readonly FailureGroup[]): FailureGroup[] {
+  return [...Map.groupBy(all, ({ code }) => code)].map(([code, groups]) => ({
+    code,
+    count: sumOf(groups, ({ count }) => count) ?? 0,
+    lastAtMs: Math.max(...groups.map(({ lastAtMs }) => lastAtMs)),
+  }));
 }

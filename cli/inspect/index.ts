@@ -31,6 +31,7 @@ export {
 export {
   changeItems,
   fetchActivity,
+  fetchErrorMessages,
   type Fetched,
   fetchItem,
   fetchItems,

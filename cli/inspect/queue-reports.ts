@@ -28,9 +28,12 @@ const step = z.object({
   ran: z.array(z.number()),
 });
 
-const failureGroups = z.array(
-  z.object({ code: z.string(), count: z.number(), lastAtMs: z.number() }),
-);
+const failureGroup = z.object({ code: z.string(), count: z.number(), lastAtMs: z.number() });
+
+/** `byMessage` has the largest groups among errors that have no code of their own. */
+const failureGroups = z.array(failureGroup.extend({ byMessage: z.array(failureGroup).optional() }));
+
+const errorMessages = z.object({ messages: z.record(z.string(), z.string()) });
 
 const queueActivity = z.object({
   demand: z.string(),
@@ -182,6 +185,15 @@ export function fetchActivity(
 ): Promise<Fetched<ReportedActivity>> {
   const path = `/v1/queues/activity${queryString(query)}`;
   return fetchParsed(endpoint, { method: "GET", path }, activity);
+}
+
+/** The messages of the groups in `byMessage`, by their codes. */
+export function fetchErrorMessages(
+  endpoint: Endpoint,
+  demand: string,
+): Promise<Fetched<z.output<typeof errorMessages>>> {
+  const path = `/v1/queues/error-messages${queryString({ demand })}`;
+  return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, errorMessages);
 }
 
 /** One page of items. The sidecar looks at 10,000 items at most. */

@@ -76,6 +76,23 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     },
   );
 
+  test("plain errors have a row for each message, which lists only its own items", async () => {
+    const messages = ["Order 17 has no address", "Order 4711 has no address", "No template"];
+    const tickets = await Promise.all(
+      messages.map((throwWith) => shop.add("order-mails", { to: "x", throwWith })),
+    );
+    for (const ticket of tickets) await shop.item(ticket, "30s");
+    const page = await openAt("/demands/order-mails");
+    await link(rows(page, "Errors"), "Error: No template").waitFor();
+    await link(rows(page, "Errors"), "Error: Order * has no address").click();
+    await eventually(async () => expect(await rows(page, "Items").count()).toBe(2));
+    await page.getByLabel("Select all items").check();
+    await button(page, "Discard 2 items").click();
+    await button(page.getByRole("dialog"), "Discard 2 items").click();
+    await expectText(page.getByRole("status"), "2 of 2 items");
+    expect((await shop.item(tickets[2] ?? "")).state).toBe("dead");
+  });
+
   test("sessions can be found by tag or query and revoked, and no id or value is sent", async () => {
     const redis = await shop.redis();
     const users = ["bob", "bob", "bob", "eve", "eve", "kim"];
@@ -100,7 +117,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     await page.getByLabel("Query").fill("@country:{de}");
     await page.keyboard.press("Enter");
     await rows(page, "Sessions").nth(2).waitFor();
-    await button(page, "End all").click();
+    await button(page, "End all matching sessions").click();
     await button(page, "End 3 sessions").click();
     await expectText(page.getByRole("status"), "3 sessions");
     expect(await left()).toBe(":2\r\n");
@@ -110,7 +127,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     await page.getByLabel("Search by").selectOption("");
     await page.getByLabel("Tag", { exact: true }).fill("late");
     await page.keyboard.press("Enter");
-    await button(page, "Revoke anyway").click();
+    await button(page, "Revoke the tag anyway").click();
     await button(page, "Revoke the tag").click();
     await expectText(page.getByRole("status"), "0 sessions");
     expect(await redis.pipeline([save, ["EXISTS", "sess:secret-late"]])).toContain(":0\r\n");
@@ -205,8 +222,8 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       await expectOnlyText(1);
 
       await page.goto(`${shop.origin}/items/${dead}`);
-      await button(page, "Discard").click();
       await button(page, "Discard 1 item").click();
+      await button(page.getByRole("dialog"), "Discard 1 item").click();
       await page.getByRole("status").waitFor();
     });
 
@@ -222,7 +239,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       await expectText(page.getByRole("banner"), "Read-only");
       await page.getByRole("searchbox").fill(ticket);
       await page.keyboard.press("Enter");
-      expect(await button(page, "Cancel").isDisabled()).toBe(true);
+      expect(await button(page, "Cancel 1 item").isDisabled()).toBe(true);
     });
   });
 });

@@ -169,6 +169,11 @@ export const opsRoutes = [
   },
   {
     method: "GET",
+    path: "/v1/queues/error-messages",
+    what: "with a token: gives the messages of the groups that the activity of `demand` lists in `byMessage`",
+  },
+  {
+    method: "GET",
     path: "/v1/queues/items",
     what: "with a token: lists this pod's items, the newest first. Filters: `demand`, `state`, `key`, `code`, `worker`, and `search` for a key, a Demand, the end of a ticket or a part of an error. A call looks at 10,000 items at most, so go on with `next.cursor` even after an empty page",
   },

@@ -1,7 +1,7 @@
 /** Every change asks first and names its count. Afterwards it reports how many it has made. */
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { ChangeResult, Changes, ItemAction, ItemRow } from "../api.ts";
+import type { ChangeResult, Changes, FailureGroup, ItemAction, ItemRow } from "../api.ts";
 import { change, type Result } from "./client.ts";
 import { countOf, formatNumber } from "./format.ts";
 
@@ -23,25 +23,21 @@ const Ask = createContext<((action: Action) => void) | undefined>(undefined);
 
 const itemWording = {
   redrive: {
-    verb: "Try again",
     question: (items: string) => `Try ${items} again?`,
     consequence: "Each keeps its ticket, and gets all its attempts again.",
     past: "Queued again:",
   },
   run: {
-    verb: "Run now",
     question: (items: string) => `Run ${items} now?`,
     consequence: "Each stops waiting, and keeps the attempts that it has left.",
     past: "No longer delayed:",
   },
   cancel: {
-    verb: "Cancel",
     question: (items: string) => `Cancel ${items}?`,
     consequence: "A worker that runs one is told to stop. This cannot be undone.",
     past: "Cancelled:",
   },
   discard: {
-    verb: "Discard",
     question: (items: string) => `Discard ${items}?`,
     consequence: "Requests and outcomes are deleted. This cannot be undone.",
     past: "Discarded:",
@@ -50,13 +46,13 @@ const itemWording = {
 
 /** The texts of an action on `count` items. @param which Such as " with the code X". */
 export function describeItemAction(action: keyof typeof itemWording, count: number, which = "") {
-  const { verb, question, consequence, past } = itemWording[action];
+  const { question, consequence, past } = itemWording[action];
   const items = countOf(count, "item");
   const isFinal = action === "cancel" || action === "discard";
   return {
     question: question(items + which),
     consequence,
-    verb: isFinal ? `${verb} ${items}` : question(items).slice(0, -1),
+    verb: question(items).slice(0, -1),
     isFinal,
     report: (changed: number) => `${past} ${formatNumber(changed)} of ${items}.`,
   };
@@ -84,14 +80,14 @@ export function ActionButton(props: {
 
 /** A button that runs the items of a Demand that wait for a retry, or those with one code. */
 export function RunRetries(
-  props: Changes["run-retries"] & { readonly count: number; readonly onEnd: () => void },
+  props: Changes["run-retries"] & Pick<FailureGroup, "title" | "count"> & Pick<Action, "onEnd">,
 ) {
-  const { demand, code, count, onEnd } = props;
+  const { demand, code, title = code, count, onEnd } = props;
   const action = {
     ...describeItemAction(
       "run",
       count,
-      code === undefined ? ` of ${demand}` : ` with the error ${code}`,
+      code === undefined ? ` of ${demand}` : ` with the error “${title}”`,
     ),
     consequence: "They stop waiting for their retry, and so do those that have just failed.",
     report: (changed: number) => `${itemWording.run.past} ${countOf(changed, "item")}.`,
@@ -99,7 +95,7 @@ export function RunRetries(
     onEnd,
   };
   return (
-    <ActionButton action={action} label={`Run these now: ${code ?? demand}`}>
+    <ActionButton action={action} label={`Run these now: ${title ?? demand}`}>
       Run these now
     </ActionButton>
   );
@@ -122,7 +118,7 @@ export function LiftHolds({
   return <ActionButton action={action}>{verb}</ActionButton>;
 }
 
-/** The buttons for what can be done to these items in their states. */
+/** The buttons for what can be done to these items. Each counts the items that it would change. */
 export function ItemButtons(props: {
   readonly items: readonly Pick<ItemRow, "ticket" | "state" | "waitsForRetry">[];
   readonly onEnd: () => void;
@@ -135,7 +131,7 @@ export function ItemButtons(props: {
     const action: ItemAction = kind === "run" ? "redrive" : kind;
     const run = () => change("change-items", { action, tickets });
     const texts = describeItemAction(kind, tickets.length);
-    return <ActionButton action={{ ...texts, run, onEnd }}>{itemWording[kind].verb}</ActionButton>;
+    return <ActionButton action={{ ...texts, run, onEnd }}>{texts.verb}</ActionButton>;
   };
   // A producer's delay is cut only for one item at a time.
   const delayed = inStates("delayed").filter((it) => it.waitsForRetry || items.length === 1);

@@ -154,17 +154,17 @@ function Failures(props: {
     );
   }
   const most = Math.max(...failures.map(({ count }) => count));
-  const retry = ({ code, count }: FailureGroup) => ({
-    ...describeItemAction("redrive", count, ` with the error ${code}`),
+  const retry = ({ code, title = code, count }: FailureGroup) => ({
+    ...describeItemAction("redrive", count, ` with the error “${title}”`),
     run: () => change("redrive-code", { demand, code, limit: count }),
     onEnd: props.onChange,
   });
   const columns: readonly Column<FailureGroup>[] = [
     {
-      title: "Error code",
-      cell: ({ code }) => (
-        <Link class="code" href={paths.items({ demand, state, code })}>
-          {code}
+      title: "Error",
+      cell: ({ code, title = code }) => (
+        <Link class="code wrap" href={paths.items({ demand, state, code })}>
+          {title}
         </Link>
       ),
     },
@@ -184,7 +184,10 @@ function Failures(props: {
       kind: "number",
       cell: (group) =>
         state === "dead" ? (
-          <ActionButton action={retry(group)} label={`Try these again: ${group.code}`}>
+          <ActionButton
+            action={retry(group)}
+            label={`Try these again: ${group.title ?? group.code}`}
+          >
             Try these again
           </ActionButton>
         ) : (

@@ -23,7 +23,7 @@ function rateUnitOf(perSecond: number): (typeof rateUnits)[number] {
 /** Such as "12/s" or "1.6/min". */
 export function formatRate(perSecond: number): string {
   const [unit, seconds] = rateUnitOf(perSecond);
-  return perSecond === 0 ? "0" : formatNumber(perSecond * seconds) + unit;
+  return formatNumber(perSecond * seconds) + unit;
 }
 
 export function formatShare(share: number): string {

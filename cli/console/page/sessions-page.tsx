@@ -246,8 +246,8 @@ function Sessions({ filter }: { readonly filter: SessionFilter }) {
         title: <span class="hidden">Action</span>,
         kind: "number",
         cell: ({ handle }) => (
-          <ActionButton action={end(1, handle)} label={`End ${handle}`}>
-            End
+          <ActionButton action={end(1, handle)} label={`End session ${handle}`}>
+            End session
           </ActionButton>
         ),
       },
@@ -266,7 +266,7 @@ function Sessions({ filter }: { readonly filter: SessionFilter }) {
                 {list.total > list.sessions.length &&
                   `, of which ${list.sessions.length} are listed`}
               </span>
-              <ActionButton action={end(list.total)}>End all</ActionButton>
+              <ActionButton action={end(list.total)}>End all matching sessions</ActionButton>
             </div>
             <Table label="Sessions" columns={columns(list)} rows={list.sessions} keyOf={keyOf} />
           </>
@@ -290,7 +290,7 @@ function NoSessions({ end }: { readonly end: Action | undefined }) {
       {action !== undefined && (
         <div class="toolbar">
           <span class="muted">{countOf(0, "session")}</span>
-          <ActionButton action={action}>Revoke anyway</ActionButton>
+          <ActionButton action={action}>Revoke the tag anyway</ActionButton>
         </div>
       )}
       <Empty title="No session matches">A tag must match exactly.</Empty>

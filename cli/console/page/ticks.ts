@@ -35,7 +35,7 @@ function quantity(format: Quantity["format"], units: readonly Unit[]): Quantity 
     const { label, size, step } = fitting;
     return Array.from({ length: Math.max(1, Math.ceil(highest / size / step)) + 1 }, (_, at) => ({
       value: at * step * size,
-      label: at === 0 ? "0" : formatNumber(at * step) + label,
+      label: formatNumber(at * step) + label,
     }));
   };
   return { format, ticks };

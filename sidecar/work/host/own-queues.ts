@@ -43,7 +43,13 @@ export class OwnQueues implements OwnQueueService {
   activity(demand: string | undefined, withSteps: boolean): QueueActivity[] {
     const nowEpochMs = this.#components.wallClock.nowEpochMs();
     const offsetMs = this.#offsetMs();
-    const dated = (it: FailureGroup) => ({ ...it, lastAtMs: Math.round(it.lastAtMs + offsetMs) });
+    // Messages stay out, because the activity can be read without a token.
+    const dated = ({ code, count, lastAtMs, byMessage }: FailureGroup): FailureGroup => ({
+      code,
+      count,
+      lastAtMs: Math.round(lastAtMs + offsetMs),
+      byMessage: byMessage?.map(dated),
+    });
     return this.#hosts(demand).map(({ name, history, queue }) => ({
       demand: name,
       steps: withSteps ? history.steps(nowEpochMs) : [],
@@ -51,6 +57,13 @@ export class OwnQueues implements OwnQueueService {
       retries: queue.retryGroups().map(dated),
       workers: queue.workerCounts(),
     }));
+  }
+
+  errorMessages(demand: string): Record<string, string> {
+    const groups = this.#hosts(demand)
+      .flatMap(({ queue }) => [...queue.deadGroups(), ...queue.retryGroups()])
+      .flatMap(({ byMessage = [] }) => byMessage);
+    return Object.fromEntries(groups.map(({ code, message = "" }) => [code, message]));
   }
 
   list({ demand, cursor, ...search }: RowQuery): Result<RowPage> {

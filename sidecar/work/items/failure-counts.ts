@@ -1,9 +1,13 @@
-/** The failure counts of a queue: items by error code, and attempts by worker. */
+/** The failure counts of a queue: items by error code and message, and attempts by worker. */
 import type { Item, ItemLease } from "../core/item.ts";
 import { failureOf } from "./item-attempts.ts";
+import { type MessagePattern, messagePatternOf } from "./message-groups.ts";
 
 /** The most codes that are reported, and the most workers that are counted. */
 const maxRows = 100;
+
+/** The most messages that are counted for one code, and the most of them that are reported. */
+const messageLimits = { counted: 200, reported: 10 } as const;
 
 /** A worker that has ended no attempt for this long is the first to make room for another. */
 const workerIdleMs = 3_600_000;
@@ -13,6 +17,10 @@ export interface FailureGroup {
   readonly count: number;
   /** When the last of these items failed. */
   readonly lastAtMs: number;
+  /** The largest groups among these items, if their errors have no code of their own. */
+  readonly byMessage?: readonly FailureGroup[] | undefined;
+  /** Only those groups have it. It may hold a secret. */
+  readonly message?: string;
 }
 
 export interface WorkerCount {
@@ -27,11 +35,17 @@ export interface WorkerCount {
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
-/** A set of items that have failed, counted by their codes. */
+interface Tally extends Mutable<Omit<FailureGroup, "byMessage">> {
+  /** The tally of the error's code, if this one is of a message. */
+  readonly parent?: Tally;
+  children?: Map<string, Tally>;
+}
+
+/** A set of items that have failed, counted by their codes, and some also by their messages. */
 export class FailureGroups {
-  readonly #groups = new Map<string, Mutable<FailureGroup>>();
+  readonly #groups = new Map<string, Tally>();
   /** An item stays in the group that it has joined, even if its attempts change. */
-  readonly #members = new Map<Item, Mutable<FailureGroup>>();
+  readonly #members = new Map<Item, Tally>();
   /** Whether a group has lost its latest item, so that its `lastAtMs` is too late. */
   #isStale = false;
 
@@ -48,36 +62,60 @@ export class FailureGroups {
   }
 
   add(item: Item): void {
-    const code = failureOf(item)?.code ?? "UNKNOWN";
-    const group = this.#groups.get(code) ?? { code, count: 0, lastAtMs: -Infinity };
-    group.count += 1;
-    group.lastAtMs = Math.max(group.lastAtMs, failedAtMs(item));
-    this.#groups.set(code, group);
+    const failure = failureOf(item);
+    const code = failure?.code ?? "UNKNOWN";
+    const parent = this.#groups.get(code) ?? { code, count: 0, lastAtMs: -Infinity };
+    this.#groups.set(code, parent);
+    const pattern = failure && messagePatternOf(failure);
+    const group = pattern === undefined ? parent : childOf(parent, pattern);
     this.#members.set(item, group);
+    countIn(group, item, 1);
   }
 
   remove(item: Item): void {
-    const group = this.#members.get(item);
-    if (group === undefined) return;
+    for (let group = this.#members.get(item); group !== undefined; group = group.parent) {
+      group.count -= 1;
+      if (group.count === 0) (group.parent?.children ?? this.#groups).delete(group.code);
+      else this.#isStale ||= failedAtMs(item) >= group.lastAtMs;
+    }
     this.#members.delete(item);
-    group.count -= 1;
-    if (group.count === 0) this.#groups.delete(group.code);
-    else this.#isStale ||= failedAtMs(item) >= group.lastAtMs;
   }
 
   largest(): FailureGroup[] {
     if (this.#isStale) {
       this.#isStale = false;
-      for (const group of this.#groups.values()) group.lastAtMs = -Infinity;
-      for (const [item, group] of this.#members) {
-        group.lastAtMs = Math.max(group.lastAtMs, failedAtMs(item));
+      for (const group of this.#groups.values()) {
+        for (const it of [group, ...(group.children?.values() ?? [])]) it.lastAtMs = -Infinity;
       }
+      for (const [item, group] of this.#members) countIn(group, item, 0);
     }
-    return [...this.#groups.values()]
-      .sort((one, other) => other.count - one.count || other.lastAtMs - one.lastAtMs)
-      .slice(0, maxRows)
-      .map((group) => ({ ...group }));
+    return largestOf(this.#groups, maxRows);
   }
+}
+
+/** Beyond the limit, a new message counts only for its code. */
+function childOf(parent: Tally, pattern: MessagePattern): Tally {
+  const children = (parent.children ??= new Map<string, Tally>());
+  if (!children.has(pattern.code) && children.size < messageLimits.counted) {
+    children.set(pattern.code, { ...pattern, count: 0, lastAtMs: -Infinity, parent });
+  }
+  return children.get(pattern.code) ?? parent;
+}
+
+function countIn(group: Tally, item: Item, change: 0 | 1): void {
+  group.count += change;
+  group.lastAtMs = Math.max(group.lastAtMs, failedAtMs(item));
+  if (group.parent !== undefined) countIn(group.parent, item, change);
+}
+
+function largestOf(groups: ReadonlyMap<string, Tally>, limit: number): FailureGroup[] {
+  return [...groups.values()]
+    .sort((one, other) => other.count - one.count || other.lastAtMs - one.lastAtMs)
+    .slice(0, limit)
+    .map(({ parent: _parent, children, ...group }) => ({
+      ...group,
+      ...(children && { byMessage: largestOf(children, messageLimits.reported) }),
+    }));
 }
 
 /** The end of the last attempt. Unlike the time of the outcome, it is part of the record. */

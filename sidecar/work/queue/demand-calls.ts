@@ -12,6 +12,7 @@ import { defaultPriority, validateItem, validateTimes } from "./item-validation.
 import { EndedItem, hasFailedAndWaits, type KnownItem, Item, type ItemInit } from "../core/item.ts";
 import { failureOf } from "../items/item-attempts.ts";
 import { ticketOf } from "../items/item-snapshot.ts";
+import { hasCode } from "../items/message-groups.ts";
 import type { AddId } from "../items/receipts.ts";
 import { removedDemand, type WorkRefusal } from "../core/refusal.ts";
 import type { ScheduledQueue } from "../items/schedules.ts";
@@ -475,5 +476,5 @@ function debounceOf({ options, receivedAtMs }: WaitingAdd, replaced: Item | unde
 function matches({ sequences, code }: DeadSelection): (item: Item) => boolean {
   return (item) =>
     (sequences === undefined || sequences.has(item.sequence)) &&
-    (code === undefined || code === failureOf(item)?.code);
+    (code === undefined || hasCode(failureOf(item), code));
 }

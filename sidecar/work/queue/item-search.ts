@@ -7,6 +7,7 @@ import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import { type Age, isOlder } from "../items/age-index.ts";
 import type { DemandQueue } from "./demand-queue.ts";
 import { failureOf, lastAttempts } from "../items/item-attempts.ts";
+import { hasCode } from "../items/message-groups.ts";
 import { type ItemState, itemStates, type KnownItem } from "../core/item.ts";
 
 /** The most items that one search looks at, because the queues stand still meanwhile. */
@@ -17,7 +18,7 @@ export interface ItemSearch {
   readonly state?: ItemState | undefined;
   /** Any key. */
   readonly key?: string | undefined;
-  /** The code of its failure. */
+  /** The code of its failure, or of that failure's message group. */
   readonly code?: string | undefined;
   /** The node id of a worker that has run one of its last attempts. */
   readonly worker?: string | undefined;
@@ -83,7 +84,7 @@ export function searchItems<Q>(
 function matches(item: KnownItem, { key, code, worker }: ItemSearch): boolean {
   return (
     (key === undefined || hasKey(item, key)) &&
-    (code === undefined || failureOf(item)?.code === code) &&
+    (code === undefined || hasCode(failureOf(item), code)) &&
     (worker === undefined || lastAttempts(item, 0).some((it) => it.worker === worker))
   );
 }

@@ -62,6 +62,8 @@ export interface ItemChanges {
 export interface OwnQueueService {
   /** @param demand if absent, all Demands. */
   activity(demand: string | undefined, withSteps: boolean): QueueActivity[];
+  /** The messages of the groups in `byMessage`, by their codes. */
+  errorMessages(demand: string): Record<string, string>;
   /** The newest first. Refusals: INVALID_ARGUMENT for a cursor of another process. */
   list(query: RowQuery): Result<RowPage>;
   /** Refusals: UNKNOWN_TICKET, OUTCOME_DROPPED, and QUEUE_LOST if another pod may have the item. */

@@ -78,11 +78,11 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     const tickets = [await shop.add("invoices", {}), await shop.add("invoices", {})];
     const page = await openAt("/items?demand=invoices&state=ready");
     for (const ticket of tickets) await byKeyboard(page.getByLabel(`Select …${ticket.slice(-10)}`));
-    await byKeyboard(button(page, "Cancel"));
+    await byKeyboard(button(page, "Cancel 2 items"));
     await byKeyboard(button(page, "Go back"));
     expect((await shop.item(tickets[0] ?? "")).state).toBe("ready");
-    await byKeyboard(button(page, "Cancel"));
     await byKeyboard(button(page, "Cancel 2 items"));
+    await byKeyboard(button(page.getByRole("dialog"), "Cancel 2 items"));
     await expectText(page.getByRole("status"), "2 of 2 items");
     for (const ticket of tickets) expect((await shop.item(ticket)).state).toBe("cancelled");
     expect((await shop.item(kept)).state).toBe("ready");
@@ -91,8 +91,8 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     await shop.item(dead, "30s");
     await page.goto(`${shop.origin}/items?code=SPAM`);
     await page.getByLabel("Select all items").check();
-    await button(page, "Discard").click();
     await button(page, "Discard 1 item").click();
+    await button(page.getByRole("dialog"), "Discard 1 item").click();
     await expectText(page.getByRole("status"), "1 of 1 item");
     expect((await shop.item(dead)).code).toBe("OUTCOME_DROPPED");
   });
@@ -221,7 +221,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       if (name === "demand") await page.getByLabel("Rates, as a table").click();
       await check(name);
     }
-    await button(page, "End all").click();
+    await button(page, "End all matching sessions").click();
     await check("a question");
     await button(page, /^End \d+ sessions/).click();
     await page.getByRole("status").waitFor();

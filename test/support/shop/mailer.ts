@@ -9,16 +9,19 @@ export interface Mail {
   readonly sendMs?: number;
   /** Every worker rejects the mail, with this as the code and as the message. */
   readonly rejectWith?: string;
+  /** Every worker throws a plain `Error` with this message. */
+  readonly throwWith?: string;
 }
 
 CML.Config.useSidecar(process.env["SPILLWAY_SOCKET"] ?? "");
 
 const mailer = new Capability<Mail, { sentTo: string }>(
   { name: "mails", json: "mail", concurrency: 2 },
-  async ({ to, sendMs = 20, rejectWith }) => {
+  async ({ to, sendMs = 20, rejectWith, throwWith }) => {
     await delay(sendMs);
     const isBroken = !existsSync("repaired");
     if (rejectWith !== undefined) throw new RejectError(rejectWith, rejectWith);
+    if (throwWith !== undefined) throw new Error(throwWith);
     if (isBroken && to.endsWith("@full.example")) {
       throw new RetryableError("MAILBOX_FULL", `452 The mailbox of ${to} is full`);
     }

@@ -33,7 +33,9 @@ const filters = {
     type: "string",
     minLength: 1,
     maxLength: 64,
-    description: "Only items whose last error has this code, for example `ATTEMPTS_EXHAUSTED`.",
+    description:
+      "Only items whose last error has this code, for example `ATTEMPTS_EXHAUSTED`. The code of " +
+      "one of the console's groups by message works too, for example `Error:5f3a09c1`.",
   },
   olderThan: {
     type: "string",

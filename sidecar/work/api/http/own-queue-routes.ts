@@ -67,6 +67,15 @@ export function ownItemRoutes(app: FastifyInstance, context: OwnQueuesContext): 
     respond(context, reply, (queues) => queues.item(params.ticket)),
   );
   payloadsRoute(app, context);
+  app.get<{ Querystring: { demand: string } }>(
+    "/v1/queues/error-messages",
+    { schema: { querystring: closedObject({ demand: nameSchema }, ["demand"]) } },
+    ({ query }, reply) =>
+      respond(context, reply, (queues) => ({
+        ok: true,
+        value: { messages: queues.errorMessages(query.demand) },
+      })),
+  );
   const action = { type: "string", enum: ["cancel", "redrive", "discard"] };
   const tickets = { type: "array", maxItems: maxChangedItems, items: ticketSchema };
   app.post<{ Body: { action: ItemAction; tickets: string[] } }>(

@@ -95,3 +95,17 @@ test("failures are summed by code, the most frequent first", () => {
     { code: "A", count: 3, lastAtMs: 1 },
   ]);
 });
+
+test("errors without a code have a row for each message, and one for all if some are missing", () => {
+  const part = (code: string, count: number) => ({ code, count, lastAtMs: 1 });
+  const errors = (count: number, ...byMessage: ReturnType<typeof part>[]) =>
+    pod({ failures: [{ ...part("Error", count), byMessage }] });
+  const pods = [errors(3, part("Error:a", 2), part("Error:b", 1)), errors(4, part("Error:a", 4))];
+  const rows = [{ ...part("Error:a", 6), title: "Error: no order *" }, part("Error:b", 1)];
+  const messages = new Map([["Error:a", "no order *"]]);
+  expect(mergeFailures(pods, "failures", messages)).toEqual(rows);
+  expect(mergeFailures([...pods, errors(5)], "failures", messages)).toEqual([
+    { ...part("Error", 12), title: "Error (all messages)" },
+    ...rows,
+  ]);
+});

@@ -7,7 +7,7 @@ import {
 
 test("a rate has the shortest unit in which something happens at least once", () => {
   const rates = [1_200, 1, 0.026, 1 / 60, 0.005, 0].map(formatRate);
-  expect(rates).toEqual(["1,200/s", "1/s", "1.6/min", "1/min", "18/h", "0"]);
+  expect(rates).toEqual(["1,200/s", "1/s", "1.6/min", "1/min", "18/h", "0/min"]);
 });
 
 test("minutes, hours and days have no decimals", () => {

@@ -21,14 +21,15 @@ class Failing {
   readonly #deaths = new Map<string, { code: string; atMs: number }>();
 
   /** Runs the next item, or a new one. ATTEMPTS_EXHAUSTED lets its lease run out. */
-  kill(code: string): void {
+  kill(code: string, message: string): void {
     if (this.rig.queue.tally().waiting === 0) this.rig.add();
     this.#worker.credit(1);
     this.#worker.started();
     const lease = this.#worker.lease();
     const { ticket } = this.rig.item(Number(lease.sequence));
     this.rig.elapse(code === "ATTEMPTS_EXHAUSTED" ? 1_000 : 10);
-    this.#worker.send({ case: "fail", value: { lease, error: { code, retryable: true } } });
+    const error = { code, message, retryable: true };
+    this.#worker.send({ case: "fail", value: { lease, error } });
     this.#deaths.set(ticket, { code: code || "UNKNOWN", atMs: this.rig.nowMs });
   }
 
@@ -68,10 +69,11 @@ class Failing {
 
 describe("dead items by code", () => {
   test("match a recount, the list and a redrive after any sequence of operations", () => {
-    const code = fc.constantFrom("A", "B", "", "ATTEMPTS_EXHAUSTED");
+    const code = fc.constantFrom("A", "Error", "", "ATTEMPTS_EXHAUSTED");
+    const error = fc.tuple(code, fc.constantFrom("no order 1", "no order 22", "timeout"));
     const action = fc.constantFrom("redrive" as const, "discard" as const);
     const step = fc.oneof(
-      { weight: 6, arbitrary: code.map((it) => (queue: Failing) => queue.kill(it)) },
+      { weight: 6, arbitrary: error.map((it) => (queue: Failing) => queue.kill(...it)) },
       fc.tuple(action, code, fc.nat(3)).map((it) => (queue: Failing) => queue.change(...it)),
       fc.nat(15_000).map((ms) => (queue: Failing) => queue.rig.elapse(ms)),
       fc.constant((queue: Failing) => queue.move()),
@@ -88,8 +90,14 @@ describe("dead items by code", () => {
           queue.rig.elapse(0);
           queue.rig.queue.advance(queue.rig.nowMs);
           const groups = queue.rig.queue.deadGroups();
-          expect(new Set(groups)).toEqual(new Set(queue.recount()));
-          for (const { code, count } of groups) {
+          const wholes = groups.map(({ byMessage: _byMessage, ...whole }) => whole);
+          expect(new Set(wholes)).toEqual(new Set(queue.recount()));
+          for (const { byMessage, count, lastAtMs } of groups) {
+            if (byMessage === undefined) continue;
+            expect(byMessage.reduce((sum, it) => sum + it.count, 0)).toBe(count);
+            expect(Math.max(...byMessage.map((it) => it.lastAtMs))).toBe(lastAtMs);
+          }
+          for (const { code, count } of groups.flatMap((it) => [it, ...(it.byMessage ?? [])])) {
             const search = { state: "dead", code, limit: 100 } as const;
             expect(searchItems(new Map([[0, queue.rig.queue]]), search).items).toHaveLength(count);
             expect(queue.change("redrive", code, 0)).toBe(count);
@@ -109,6 +117,21 @@ describe("dead items by code", () => {
     }
     expect(rig.queue.deadGroups()).toHaveLength(100);
     expect(rig.queue.deadGroups()[0]).toMatchObject({ code: "E120", count: 2 });
+  });
+
+  test("have the 10 most frequent of 200 messages, and count all others for their code", () => {
+    const rig = new DemandRig();
+    const worker = rig.provider("worker", 300);
+    const messageOf = (index: number) => index.toString(2).replace(/./g, (it) => "ab"[+it] ?? "");
+    for (const index of [...Array(201).keys(), 200, 200, 150]) {
+      rig.add();
+      const error = { code: "Error", message: messageOf(index) };
+      worker.send({ case: "reject", value: { lease: worker.lease(), error } });
+    }
+    const [group] = rig.queue.deadGroups();
+    expect(group?.count).toBe(204);
+    expect(group?.byMessage).toHaveLength(10);
+    expect(group?.byMessage?.[0]).toMatchObject({ message: messageOf(150), count: 2 });
   });
 });
 

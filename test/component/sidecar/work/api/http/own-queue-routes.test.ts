@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import {
   changeItems,
   fetchActivity,
+  fetchErrorMessages,
   type Fetched,
   fetchItem,
   fetchItems,
@@ -96,6 +97,18 @@ const doneAttempts = [
 ];
 
 describe("without a token", () => {
+  test("errors without a code are counted by message, but no message is shown", async () => {
+    const { cluster, web, ops, settle } = await rig();
+    await settle({ kind: "reject", error: { ...error, code: "Error", message: "secret 12" } });
+    const stranger = endpointOf(cluster, web, false);
+    const { queues } = await valueOf(fetchActivity(stranger));
+    expect(JSON.stringify(queues)).not.toContain("secret");
+    expect(await fetchErrorMessages(stranger, "echo")).toMatchObject({ code: "UNAUTHENTICATED" });
+    const [group] = queues[0]?.failures.flatMap((it) => it.byMessage ?? []) ?? [];
+    const messages = { [group?.code ?? ""]: "secret *" };
+    expect(await valueOf(fetchErrorMessages(ops, "echo"))).toEqual({ messages });
+  });
+
   test("the listener serves history, dead items by code and attempts by worker", async () => {
     const { cluster, web } = await rig();
     const ops = endpointOf(cluster, web, false);
