@@ -89,7 +89,7 @@ export class ReplicatedPods {
   }
 
   /** Subscribes to the outcomes at a pod. @returns a list that grows. */
-  feed(pod: Pod, options: { submitter?: string; afterId?: string } = {}): OutcomeEvent[] {
+  feed(pod: Pod, options: Parameters<Pod["work"]["subscribeOutcomes"]>[1] = {}): OutcomeEvent[] {
     const events: OutcomeEvent[] = [];
     pod.work.subscribeOutcomes("echo", options, (event) => events.push(event));
     return events;

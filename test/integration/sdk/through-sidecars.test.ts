@@ -44,7 +44,7 @@ afterAll(async () => {
   for (const cleanup of cleanups) await cleanup();
 });
 
-function atPod<T extends Demand | Capability>(pod: string, make: () => T): T {
+function atPod<T extends Pick<Demand, "close">>(pod: string, make: () => T): T {
   const made = sidecarHost(up.program(pod).sidecar.socketPath).run(make);
   onTestFinished(() => made.close({ graceMs: 0 }));
   return made;

@@ -83,6 +83,19 @@ describe("an outcome", () => {
     expect(otherFeed).toEqual([]);
   });
 
+  test("that its add did not ask for comes only with a watch, a name or a reader of all", async () => {
+    const pods = await ReplicatedPods.start();
+    const adder = pods.role("forwarder");
+    const feed = pods.feed(adder);
+    const add = (submitter?: string) => pods.add(adder, { withoutOutcome: true, submitter });
+    const [_unwanted, ...wanted] = [await add(), await add(), await add("billing")];
+    adder.work.watch(wanted[0]);
+    pods.feed(adder, { watchesAll: true });
+    const last = await add();
+    for (let count = 0; count < 4; count++) await pods.work();
+    expect(feed.map(({ item }) => item.ticket)).toEqual([...wanted, last]);
+  });
+
   test("of a redriven item also goes to the pod that added it", async () => {
     const pods = await ReplicatedPods.start();
     const feed = pods.feed(pods.role("forwarder"));
