@@ -1,4 +1,4 @@
-/** The packed packages: the README's files and commands run with them exactly as they stand there. */
+/** The files and commands of the README run with the packed packages, as they stand there. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** The lookups of a producer. They only read or cancel, so they are sent again on the next stream. */
+/** The lookups and cancels of a producer. A repeat is harmless, so they are sent again. */
 import type { LookedUp, Lookup } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { MessageCodec } from "../../../sidecar/contract/message-codec.ts";
 import { apiLimits } from "../../../sidecar/http/limits.ts";
