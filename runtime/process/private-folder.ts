@@ -3,7 +3,7 @@
  * any name there first, so nothing in a folder is used until `whyNotPrivate` has accepted it.
  */
 import { lstatSync, mkdirSync, statSync } from "node:fs";
-import { errorMessage } from "../error-message.ts";
+import { errorMessage, isError } from "../error-message.ts";
 
 /**
  * Creates a folder that only this user can access, or accepts the one that an earlier run left.
@@ -14,7 +14,7 @@ export function tryPrivateFolder(path: string): string | undefined {
     mkdirSync(path, { mode: 0o700 });
     return undefined;
   } catch (error) {
-    const exists = error instanceof Error && "code" in error && error.code === "EEXIST";
+    const exists = isError(error) && "code" in error && error.code === "EEXIST";
     return exists ? whyNotPrivate(path) : errorMessage(error);
   }
 }

@@ -9,6 +9,7 @@ import {
   statSync,
 } from "node:fs";
 import { dirname } from "node:path";
+import { isError } from "../../../runtime/error-message.ts";
 import { ShmError } from "./shm-error.ts";
 
 /** For the user and the group. */
@@ -98,12 +99,12 @@ const remedies: Readonly<Record<string, string>> = {
 
 /** Converts a file system error to `FILE_REFUSED`. Other errors are returned unchanged. */
 export function wrapFileError(error: unknown): unknown {
-  if (!(error instanceof Error && "syscall" in error && "code" in error)) return error;
+  if (!(isError(error) && "syscall" in error && "code" in error)) return error;
   const remedy = remedies[String(error.code)] ?? "correct that, or use another path";
   return new ShmError("FILE_REFUSED", `${error.message}; ${remedy}`, { cause: error });
 }
 
 /** Whether `error` is a Node error with this code. */
 export function hasErrorCode(error: unknown, code: string): boolean {
-  return error instanceof Error && "code" in error && error.code === code;
+  return isError(error) && "code" in error && error.code === code;
 }
