@@ -12,8 +12,10 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { basename, dirname, join } from "node:path";
-import { build, type BuildOptions } from "rolldown";
+import { basename, dirname, join, relative } from "node:path";
+import { build, type BuildOptions, type Plugin } from "rolldown";
+import { transformSync } from "rolldown/utils";
+import * as realTimers from "../clients/typescript/injected/real-timers.ts";
 import manifest from "../package.json" with { type: "json" };
 import { compactOutput, unbundledPackages } from "../rolldown.config.ts";
 import { libraryNodeVersion } from "../runtime/process/node-version.ts";
@@ -63,6 +65,45 @@ async function programs(): Promise<Files> {
   });
 }
 
+/** Makes a chunk for each dynamic import of the client, and lets `importChunk` load it by name. */
+function hiddenImports(): Plugin {
+  const names = new Set<string>();
+  const dynamicImport = /(?<!typeof )\bimport\(\s*"(\.[^"]+)"\s*\)/g;
+  return {
+    name: "hidden-imports",
+    transform: {
+      filter: { id: [join(top, "clients/typescript/**"), join(top, "cli/relief.ts")] },
+      handler(code, importer) {
+        return code.replaceAll(dynamicImport, (_, path: string) => {
+          const id = join(dirname(importer), path);
+          const name = relative(top, id).replace(/\.ts$/, "").replaceAll(/\W/g, "-");
+          if (!names.has(name)) this.emitFile({ type: "chunk", id, fileName: `chunks/${name}.js` });
+          names.add(name);
+          return `importChunk("#spillway/${name}")`;
+        });
+      },
+    },
+  };
+}
+
+/** Lets our own code, but not that of packages, take globals from clients/typescript/injected. */
+function injectedGlobals(): Plugin {
+  const folder = join(top, "clients/typescript/injected");
+  const timers = Object.keys(realTimers).map((name) => [
+    name in globalThis ? name : `process.${name}`,
+    [join(folder, "real-timers.ts"), name],
+  ]);
+  const importChunk = [join(folder, "import-chunk.ts"), "importChunk"];
+  const inject = { ...Object.fromEntries(timers), importChunk };
+  return {
+    name: "injected-globals",
+    transform: {
+      filter: { id: { include: /\.ts$/, exclude: /node_modules/ } },
+      handler: (code, id) => transformSync(id, code, { inject }).code,
+    },
+  };
+}
+
 /** It is not minified, because its lines appear in the stack traces of users' programs. */
 async function library(): Promise<Files> {
   const entries = Object.values(manifest.exports).map(({ types, default: bundle }) => [
@@ -74,8 +115,10 @@ async function library(): Promise<Files> {
   return bundled("library/", {
     input: Object.fromEntries(entries),
     external: [...installedPackages, ...shared],
-    plugins: [licences()],
+    plugins: [hiddenImports(), injectedGlobals(), licences()],
     transform: { target: `node${libraryNodeVersion}` },
+    // The compiler of schemas shares a chunk with Fastify, which runs it only on demand too.
+    checks: { ineffectiveDynamicImport: false },
     output: {
       charset: "ascii",
       comments: { legal: true, annotation: true, jsdoc: false },

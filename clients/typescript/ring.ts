@@ -17,11 +17,7 @@ import {
 import { errorMessage } from "../../runtime/error-message.ts";
 import { standaloneSockets } from "../../runtime/standalone-sockets.ts";
 import type { Sidecar } from "../../sidecar/process/sidecar.ts";
-import {
-  removeTables,
-  type StandaloneNode,
-  startStandalone,
-} from "../../sidecar/process/standalone.ts";
+import type { StandaloneNode } from "../../sidecar/process/standalone.ts";
 import type {
   MembershipRequest,
   RingMember,
@@ -100,6 +96,7 @@ export async function startRing(options: RingOptions): Promise<Ring> {
     void ring?.close();
   };
   try {
+    const { startStandalone } = await import("../../sidecar/process/standalone.ts");
     const sidecar = await startStandalone(node, {
       logger: await nodeLogger(logger, emitNodeWarning),
       isEmbedded: true,
@@ -287,6 +284,7 @@ class Ring {
   async #stop(): Promise<void> {
     await this.#values.close();
     await this.#sidecar.stop("the ring was closed", { drain: true });
+    const { removeTables } = await import("../../sidecar/process/standalone.ts");
     removeTables(this.#folder);
   }
 }

@@ -12,6 +12,8 @@ export type SdkErrorCode =
   | "CLOSED"
   /** The SDK could not start without a sidecar. The message says why. */
   | "NODE_FAILED"
+  /** The program uses a part that cannot be bundled. Keep the package `spillway` external. */
+  | "BUNDLED"
   /** The table of sessions cannot be opened, or is gone. The message says why. */
   | "TABLE_UNUSABLE"
   /**

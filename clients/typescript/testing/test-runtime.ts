@@ -140,7 +140,6 @@ export class TestRuntime implements TestMode {
   async advance(durationMs: number): Promise<void> {
     const { node } = this;
     const endMs = node.clock.nowMs() + durationMs;
-    await checkEventLoop();
     // The queue first gets all earlier adds, so that their priorities and keys take effect.
     await this.#settle();
     const runDue = async (): Promise<void> => {
@@ -158,7 +157,6 @@ export class TestRuntime implements TestMode {
   }
 
   async reset(options: TestOptions): Promise<void> {
-    await checkEventLoop();
     const { manifests: path } = options;
     // Tests without manifests do not load the YAML parser.
     const manifests =
@@ -262,12 +260,4 @@ export class TestRuntime implements TestMode {
       if (task && this.#activity === before) await sleep(1);
     }
   }
-}
-
-/** With a fake `setImmediate` no command would arrive, and a test would pass without any work. */
-async function checkEventLoop(): Promise<void> {
-  const isReal = new Promise((resolve) => setImmediate(() => resolve(true)));
-  if (await Promise.race([isReal, nextTurn(false)])) return;
-  const message = "Fake timers have replaced setImmediate, which Spillway needs. Fake only Date.";
-  throw new SdkError("INVALID_OPTION", message);
 }

@@ -51,7 +51,6 @@ ${add}`;
   await build({
     input: join(source, "main.js"),
     platform: "node",
-    external: ["@fails-components/webtransport", "lmdb", "koffi"],
     output: { dir: bundle, format: "esm" },
   });
   expect(run(bundle, "main.js").sort()).toEqual(["DEMAND_CLOSED", "send mails"]);

@@ -6,7 +6,7 @@ import { StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import fastifyCookie from "@fastify/cookie";
 import fastifySession from "@fastify/session";
 import Fastify from "fastify";
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import {
   Capability,
   CML,
@@ -208,11 +208,8 @@ describe("the clock", () => {
     expect(order?.outcome).toMatchObject({ result: ["result", 5 * minuteMs] });
   });
 
-  test("refuses to go back, and fake timers that would stop all work", async () => {
+  test("refuses to go back", async () => {
     await expect(environment.advance(-1)).rejects.toMatchObject({ code: "INVALID_OPTION" });
-    vi.useFakeTimers();
-    const running = environment.runDue().finally(() => vi.useRealTimers());
-    await expect(running).rejects.toMatchObject({ code: "INVALID_OPTION" });
   });
 });
 
