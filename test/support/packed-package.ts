@@ -54,13 +54,16 @@ export function installPacked(
     const own = join(folder, "node_modules", name);
     mkdirSync(own, { recursive: true });
     execFileSync("tar", ["-xf", packedArchive(name), "--strip-components=1"], { cwd: own });
-    const { dependencies, bin = {} } = JSON.parse(readFileSync(join(own, "package.json"), "utf8"));
-    for (const [command, path] of Object.entries<string>(bin)) {
+    const fields = JSON.parse(readFileSync(join(own, "package.json"), "utf8"));
+    for (const [command, path] of Object.entries<string>(fields.bin ?? {})) {
       mkdirSync(join(folder, "node_modules/.bin"), { recursive: true });
       chmodSync(join(own, path), 0o755);
       symlinkSync(join(own, path), join(folder, "node_modules/.bin", command));
     }
-    for (const dependency of Object.keys(dependencies)) linked.add(dependency);
+    for (const it of Object.keys({ ...fields.dependencies, ...fields.optionalDependencies })) {
+      const isForThisPlatform = existsSync(join(top, "node_modules", it));
+      if (isForThisPlatform && !fields.bundleDependencies.includes(it)) linked.add(it);
+    }
   }
   for (const name of linked) {
     const link = join(folder, "node_modules", name);

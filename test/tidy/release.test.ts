@@ -44,7 +44,7 @@ describe.each(packages)("the npm package %s", (name) => {
 
 describe("the library's types", () => {
   test("pass attw", async () => {
-    const args = [packedArchive("spillway"), "--profile", "esm-only", "--no-definitely-typed"];
+    const args = [packedArchive("spillway"), "--no-definitely-typed"];
     const { output, exitCode } = await runTool("node_modules/.bin/attw", args);
     expect(exitCode, output).toBe(0);
   });

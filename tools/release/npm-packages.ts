@@ -4,9 +4,9 @@
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
+import { createRequire, findPackageJSON } from "node:module";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { build } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
 import manifest from "../../package.json" with { type: "json" };
@@ -15,6 +15,8 @@ import { repository } from "./destination.ts";
 
 const top = join(import.meta.dirname, "../..");
 const { version, license, type, dependencies } = manifest;
+
+type Name = keyof typeof dependencies;
 
 /** The file that `packNpmPackages` writes for each package, by the package's name. */
 export const npmArchives = {
@@ -32,10 +34,84 @@ const commonFields = {
   bugs: `${repository}/issues`,
 };
 
-/** The bundles contain all other packages. */
-function installedBeside(name: keyof typeof dependencies): Record<string, string> {
-  const names = [name, "@fails-components/webtransport", "koffi", "lmdb"] as const;
-  return Object.fromEntries(names.map((it) => [it, dependencies[it]]));
+/** The members of a package.json that say what is installed with the package. */
+interface Installed {
+  readonly dependencies?: Readonly<Record<string, string>>;
+  readonly optionalDependencies?: Readonly<Record<string, string>>;
+}
+
+/** Their install scripts only compile an addon if there is no binary for the platform. */
+const nativePackages = ["koffi", "lmdb"] as const;
+
+/**
+ * Copies a package and its dependencies into a folder's node_modules, without install scripts and
+ * the C sources that those compile.
+ * @param importer a file from which the package resolves.
+ * @returns its optional dependencies, which are its binaries for each platform.
+ */
+function bundleDependency(folder: string, name: string, importer = import.meta.filename): object {
+  const file = findPackageJSON(name, importer) ?? name;
+  const [source, target] = [dirname(file), join(folder, "node_modules", name)];
+  const needed = ["**/*.{js,cjs,mjs}", "**/{LICENSE,COPYRIGHT}*", "bin/buf"];
+  // The scripts in a package's dist/ are for browsers.
+  const exclude = ["node_modules", "**/test*", "dist/*.js"];
+  for (const path of globSync(needed, { cwd: source, exclude })) {
+    cpSync(join(source, path), join(target, path));
+  }
+  const { optionalDependencies = {}, ...own }: Installed = JSON.parse(readFileSync(file, "utf8"));
+  const fields = { ...own, scripts: undefined, bin: undefined, gypfile: undefined };
+  writeFileSync(join(target, "package.json"), JSON.stringify(fields, undefined, 2));
+  for (const it of Object.keys(own.dependencies ?? {})) bundleDependency(target, it, file);
+  return optionalDependencies;
+}
+
+/**
+ * Our code contains all other packages. pnpm fails on install scripts that the user has not
+ * approved, so packages that have one are inside our archive. Only their binaries are installed.
+ */
+function stageDependencies(folder: string, plain: readonly Name[], bundled: readonly Name[]) {
+  const names = [...plain, "@fails-components/webtransport", ...bundled] as const;
+  const binaries = bundled.map((name) => bundleDependency(folder, name));
+  return {
+    dependencies: Object.fromEntries(names.map((it) => [it, dependencies[it]])),
+    bundleDependencies: bundled,
+    optionalDependencies: Object.assign({}, ...binaries),
+  };
+}
+
+/** Jest cannot load ES modules without a flag, so each file gets a twin in CommonJS. */
+async function addCommonJs(dist: string): Promise<void> {
+  await build({
+    cwd: dist,
+    input: globSync("**/*.js", { cwd: dist }).map((path) => join(dist, path)),
+    external: /^[^./]/,
+    platform: "node",
+    output: {
+      dir: dist,
+      format: "cjs",
+      exports: "named",
+      esModule: true,
+      charset: "ascii",
+      preserveModules: true,
+      entryFileNames: "[name].cjs",
+      dynamicImportInCjs: false,
+    },
+  });
+  for (const path of globSync(join(dist, "**/*.d.ts"))) {
+    const types = readFileSync(path, "utf8").replaceAll(/(?<="\.[^"]+)\.js"/g, '.cjs"');
+    writeFileSync(path.replace(/ts$/, "cts"), types);
+  }
+}
+
+/** Node and bundlers take the ES module also for `require`, so that a program has one copy. */
+function conditionsOf(stem: string): object {
+  return {
+    types: { require: `${stem}.d.cts`, default: `${stem}.d.ts` },
+    module: `${stem}.js`,
+    "module-sync": `${stem}.js`,
+    require: `${stem}.cjs`,
+    default: `${stem}.js`,
+  };
 }
 
 function copy(folder: string, patterns: readonly string[]): void {
@@ -61,17 +137,23 @@ async function stageLibrary(folder: string): Promise<object> {
     plugins: [dts({ dtsOnly: true, tsconfig: false })],
     output: { dir: join(folder, "dist"), chunkFileNames: "types/[name].js" },
   });
+  await addCommonJs(join(folder, "dist"));
   return {
     description: manifest.description,
     engines: { node: `>=${libraryNodeVersion}` },
     exports: Object.fromEntries(
-      entries.map(({ path, name }) => [
-        path,
-        { types: `./dist/${name}.d.ts`, default: `./dist/${name}.js` },
-      ]),
+      entries.map(({ path, name }) => [path, conditionsOf(`./dist/${name}`)]),
     ),
-    imports: { "#lua": "./dist/lua.wasm" },
-    dependencies: installedBeside("@bufbuild/protobuf"),
+    // TypeScript 5 does not read `exports` in a project with `"module": "commonjs"`.
+    types: "./dist/index.d.cts",
+    typesVersions: {
+      "*": Object.fromEntries(entries.map(({ name }) => [name, [`./dist/${name}.d.cts`]])),
+    },
+    imports: {
+      "#lua": "./dist/lua.wasm",
+      "#spillway/*": { require: "./dist/chunks/*.cjs", default: "./dist/chunks/*.js" },
+    },
+    ...stageDependencies(folder, ["@bufbuild/protobuf"], nativePackages),
     // Only `spillway/relief` needs buf, and only if its manifests name .proto files.
     peerDependencies: { ...manifest.peerDependencies, "@bufbuild/buf": "^1.0.0" },
     peerDependenciesMeta: { ...manifest.peerDependenciesMeta, "@bufbuild/buf": { optional: true } },
@@ -87,8 +169,8 @@ async function stageCommand(folder: string): Promise<object> {
       "The command of Spillway: run queues and sessions on one machine, and operate them",
     engines: { node: `>=${commandNodeVersion}` },
     bin: manifest.bin,
-    imports: { ...manifest.imports, "#lua": "./dist/lua.wasm" },
-    dependencies: installedBeside("@bufbuild/buf"),
+    imports: { ...manifest.imports, "#lua": "./dist/lua.wasm", "#spillway/*": undefined },
+    ...stageDependencies(folder, [], [...nativePackages, "@bufbuild/buf"]),
   };
 }
 
