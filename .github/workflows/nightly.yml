@@ -29,6 +29,7 @@ jobs:
           - release
           - seeds
           - sessions
+          - stacks
           - tortures
           - upgrade
           - work
