@@ -16,6 +16,8 @@ export interface Dependencies {
   readonly gatherMs: number;
   /** Large requests spread the changes of one tick over several messages. */
   readonly requestBytes: number;
+  /** Whether programs ask for an outcome only when they have the ticket. */
+  readonly watchesLate: boolean;
   /** Whether messages are encoded and decoded, which takes most of a run's time. */
   readonly isEncoded: boolean;
   /** Each primary believes that its pair has many other queues, and soon moves this one. */

@@ -66,6 +66,7 @@ function run<Of extends Demand>(
     gatherMs: random.pick([0, 2, 20]),
     requestBytes: seed % 8 === 2 ? 140_000 : 2,
     isEncoded: seed % 32 === 1,
+    watchesLate: seed % 10 === 6,
     isCrowded: seed % 6 === 5,
   };
   const demand = new Pods(dependencies, weather, busyUntilMs);

@@ -145,7 +145,7 @@ export class SimPod extends SimProcess {
       ...(producerId !== undefined && { origin: { producerId, ...origin } }),
       ...(idempotencyKey !== undefined && { idempotencyKey }),
       ...(orderingKey !== undefined && { orderingKey }),
-      withoutOutcome: isWatchedLate(job),
+      withoutOutcome: this.#dependencies.watchesLate,
     };
     this.#lastNumber += 1;
     this.#calls.set(this.#lastNumber, this.#dependencies.promises.addBegan(job, this));
@@ -212,7 +212,7 @@ export class SimPod extends SimProcess {
       const call = this.#calls.get(effect.call);
       this.#calls.delete(effect.call);
       if (call !== undefined) promises.addEnded(call, effect.reply);
-      if (call !== undefined && isWatchedLate(call.job) && effect.reply.kind === "added") {
+      if (this.#dependencies.watchesLate && effect.reply.kind === "added") {
         const { ticket } = effect.reply;
         this.world.after(1, () => this.run(() => this.handle({ type: "watchTicket", ticket })));
       }
@@ -226,9 +226,4 @@ export class SimPod extends SimProcess {
       this.#listener.reportChanged(this);
     }
   }
-}
-
-/** The program asks for the outcome of such a job only when it has the ticket. */
-function isWatchedLate(job: Job): boolean {
-  return job.number % 3 === 0;
 }
