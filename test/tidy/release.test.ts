@@ -49,6 +49,14 @@ describe("the library's types", () => {
     expect(exitCode, output).toBe(0);
   });
 
+  test("show none of the SDK's internals", () => {
+    const types = tar("-xOf", packedArchive("spillway"), "--wildcards", "*.d.ts");
+    expect(types).toContain("useSidecar(");
+    expect(
+      types.match(/\b(Host|Program|WorkBackend|ResolvedConfig|Submission)\b|\buse\(\)/g),
+    ).toBeNull();
+  });
+
   test("import no package that is inside the bundle", () => {
     const types = tar("-xOf", packedArchive("spillway"), "--wildcards", "*.d.ts");
     const imported = types.match(/(?<=^import .*")(?!node:)(@[\w-]+\/)?[\w-]+(?=[/"])/gm);

@@ -112,7 +112,7 @@ export class SessionCacheManager {
   ) {
     const named = isLruOptions(options) ? fromLruOptions(options) : options;
     const isTest = this.#program.testMode !== undefined;
-    const resolved = resolveSessionOptions(named, isTest ? "" : this.#program.config.socketPath);
+    const resolved = resolveSessionOptions(named, this.#program.config.socketPath);
     this.#program.addSessions();
     this.#node = relay === undefined || isTest ? undefined : new RelayNode(resolved, relay);
     const { readOnly, waitMs, ttlMs, maxAgeMs } = named;
@@ -463,6 +463,13 @@ async function openSessions(
 ): Promise<ManagedSessions> {
   checkPlatform();
   const { location, readOnly, waitMs } = options;
+  // The constructor does not throw this, so that a build needs no sidecar.
+  if ("tier" in location && location.socketPath === "") {
+    const message =
+      "sessions: SPILLWAY_SOCKET is not set, so this program has no sidecar. Start it with " +
+      "`spillway up` or in a pod that gets a sidecar, or pass `sidecar.socketPath`.";
+    throw new SdkError("NOT_CONFIGURED", message);
+  }
   // Loaded lazily, so that programs without sessions run on platforms without the native addon.
   const shm = await import("../../../sidecar/sessions/shm/index.ts");
   const whenFree = shm.retryWhileBusy;

@@ -142,10 +142,10 @@ export function fromLruOptions(options: LruOptions): SessionCacheOptions {
   };
 }
 
-/** @param defaultSocketPath is empty in a test. @throws {SdkError} `INVALID_OPTION`. */
+/** @param defaultSocketPath is empty if no sidecar is known. @throws {SdkError} `INVALID_OPTION`. */
 export function resolveSessionOptions(
   options: SessionCacheOptions,
-  defaultSocketPath?: string,
+  defaultSocketPath = "",
 ): ResolvedSessionOptions {
   checkNames(options, optionNames);
   const { table, sidecar, create = false, readOnly = false, waitMs = 10_000 } = options;
@@ -164,27 +164,19 @@ export function resolveSessionOptions(
       "`create` needs `table`, and cannot be combined with `readOnly`. A sidecar creates its own table",
     );
   }
-  const socketPath = sidecar?.socketPath || defaultSocketPath;
-  if (sidecar !== undefined) {
-    if (options.ttlMs !== undefined || options.maxAgeMs !== undefined) {
-      throw invalid(
-        "`ttlMs` and `maxAgeMs` need `table`. With a sidecar, set `spec.ttl` of the SessionTier",
-      );
-    }
-    if (socketPath === undefined) {
-      throw invalid(
-        "SPILLWAY_SOCKET is not set, so this program has no sidecar. Start it with `spillway up` " +
-          "or in a pod that gets a sidecar, or pass `sidecar.socketPath`",
-      );
-    }
+  if (sidecar !== undefined && (options.ttlMs !== undefined || options.maxAgeMs !== undefined)) {
+    throw invalid(
+      "`ttlMs` and `maxAgeMs` need `table`. With a sidecar, set `spec.ttl` of the SessionTier",
+    );
   }
+  const socketPath = sidecar?.socketPath || defaultSocketPath;
   checkDuration("ttlMs", ttlMs);
   checkDuration("maxAgeMs", maxAgeMs);
   checkDuration("waitMs", waitMs);
   const { entryCount, entrySizeBytes } = options;
   const hasGeometry = entryCount !== undefined || entrySizeBytes !== undefined;
   return {
-    location: sidecar ? { ...sidecar, socketPath: socketPath ?? "" } : { table: table ?? "" },
+    location: sidecar ? { ...sidecar, socketPath } : { table: table ?? "" },
     create,
     request: hasGeometry ? { entryCount, entrySizeBytes } : undefined,
     hashSeed: options.hashSeed === undefined ? undefined : parseSeed(options.hashSeed),

@@ -110,6 +110,12 @@ describe("a script", () => {
   test("ends without a sidecar if it adds nothing, as a build does", async () => {
     await runScript(`new spillway.Demand("script")`, "");
     await runScript(`new spillway.Demand("script").announce()`, "/nowhere");
+    const sessions = `new spillway.SessionCacheManager({ sidecar: { tier: "logins" } })`;
+    const { stdout } = await runScript(
+      `${sessions}.get("a").catch((it) => console.log(it.code))`,
+      "",
+    );
+    expect(stdout).toBe("NOT_CONFIGURED\n");
   });
 
   test("stays alive for a result that it awaits", async () => {

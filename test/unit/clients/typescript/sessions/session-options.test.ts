@@ -85,7 +85,6 @@ test.each([
   [{ sidecar: { socketPath: "s", tier: "t" }, create: true }, "`create`"],
   [{ sidecar: { socketPath: "s", tier: "t" }, ttlMs: 5 }, "`ttlMs`"],
   [{ sidecar: { socketPath: "s", tier: "t" }, maxAgeMs: 5 }, "`maxAgeMs`"],
-  [{ sidecar: { socketPath: String(process.env.NONE ?? ""), tier: "t" } }, "SPILLWAY_SOCKET"],
   [{ table: "/t", ttlMs: 0 }, "ttlMs is 0"],
   [{ table: "/t", maxAgeMs: Number.NaN }, "maxAgeMs is NaN"],
   [{ table: "/t", hashSeed: "12" }, "16 hex digits"],
