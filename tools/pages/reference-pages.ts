@@ -158,6 +158,7 @@ ${table(
       "The program has closed the Demand. An item that was accepted continues in the sidecar.",
     ],
     ["`INVALID_RESULT`", "The program's contract cannot decode the result."],
+    ["`NOT_SENT`", "`addMany` had read this request when an earlier one was refused."],
     [
       "`ITERATION_FAILED`",
       "The iterable of `addMany`, or the function for its options, has thrown an error.",

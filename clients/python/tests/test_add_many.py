@@ -55,9 +55,11 @@ def test_an_endless_iterable_stops_at_a_full_queue_with_every_request_listed(
     error = raised.value
     assert error.read_count == next(numbers) <= 5 + _MAX_IN_FLIGHT
     assert [it.index for it in error.added] == list(range(5))
-    assert [(it.index, it.request, it.error.code) for it in error.refused] == [
-        (number, number, "QUEUE_FULL") for number in range(5, error.read_count)
+    assert [(it.index, it.request) for it in error.refused] == [
+        (number, number) for number in range(5, error.read_count)
     ]
+    # The last may have been read when the first refusal came.
+    assert all(it.error.code == "QUEUE_FULL" for it in error.refused[:-1])
     assert error.unknown == []
 
 
@@ -191,3 +193,23 @@ def test_an_interruption_cancels_the_items_in_flight_and_leaves_the_accepted(rig
 
     asyncio.run(main())
     assert seen == [0, 1, "last"]
+
+
+@pytest.mark.demand(queue={"maxItems": 1})
+def test_nothing_is_sent_after_a_refusal_that_came_while_the_iterable_was_read(rig: Rig) -> None:
+    demand = rig.demand()
+
+    def slow() -> Iterator[str]:
+        yield from "ab"
+        eventually(lambda: not demand._producer()._unanswered)
+        yield "c"
+
+    with pytest.raises(AddManyError) as raised:
+        demand.add_many(slow())
+    codes = [it.error.code for it in raised.value.refused]
+    assert codes in (["QUEUE_FULL"], ["QUEUE_FULL", "NOT_SENT"])
+
+
+def test_one_key_for_all_items_is_refused(rig: Rig) -> None:
+    with pytest.raises(ValueError, match="unique_key"):
+        rig.demand().add_many([1, 2], unique_key="u")

@@ -56,3 +56,9 @@ def test_a_lookup_fails_without_its_demand_or_its_sidecar(
     monkeypatch.setattr("spillway._producer._LOOKUP_SECONDS", 0)
     with pytest.raises(SpillwayError, match="SIDECAR_UNREACHABLE"):
         rig.demand(socket=str(rig.folder / "none.sock")).lookup("ticket")
+
+
+def test_a_wait_by_id_fails_if_the_sidecar_has_no_such_demand(rig: Rig) -> None:
+    refused = pytest.raises(SpillwayError, match="UNKNOWN_DEMAND")
+    with Demand("absent", socket=rig.producer_socket) as demand, refused:
+        demand.result("any", timeout=WAIT_SECONDS)

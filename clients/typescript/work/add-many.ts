@@ -41,7 +41,10 @@ export class AddManyError<Req = unknown, Res = unknown> extends ItemError {
       `addMany has stopped after ${added.length + failed.length} requests: ${added.length} were ` +
       `added, ${failed.length - unknown} were refused, and ${unknown} are unknown. ${first.message}`;
     const { code, retryAfterMs, cause } = first;
-    super({ code, message, retryAfterMs, mayBeAdded: unknown > 0 }, cause ? { cause } : {});
+    super(
+      { code, message, retryAfterMs, mayBeAdded: added.length + unknown > 0 },
+      cause ? { cause } : {},
+    );
     this.#added = added;
     this.#failed = failed;
   }
@@ -66,6 +69,8 @@ export class AddManyError<Req = unknown, Res = unknown> extends ItemError {
     return this.#added.length + this.#failed.length;
   }
 }
+
+const notSent = { code: "NOT_SENT", message: "It was not sent, because an earlier add failed." };
 
 /** @throws {AddManyError} when every add that was begun has its response. */
 export async function addMany<Req, Res>(
@@ -94,7 +99,9 @@ export async function addMany<Req, Res>(
     for await (const request of requests) {
       const index = items.push(undefined) - 1;
       try {
-        start(request, index);
+        // A refusal may have come while the iterable was being read.
+        if (failed.length === 0) start(request, index);
+        else failed.push({ index, request, error: new ItemError(notSent) });
       } catch (cause) {
         failed.push({ index, request, error: iterationFailed(cause) });
       }

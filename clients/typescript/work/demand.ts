@@ -111,7 +111,8 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   /**
-   * Adds an item and waits for its result. It is faster than `add` and then `result`.
+   * Adds an item and waits for its result. It is faster than `add` and then `result`. If the
+   * signal aborts before the queue has accepted the item, the item is cancelled.
    * @throws {ItemError} what `add` and `result` throw.
    */
   async addAndWait(
@@ -119,8 +120,14 @@ export class Demand<Req = unknown, Res = unknown> {
     { signal, ...options }: WorkItemOptions & ResultOptions = {},
   ): Promise<Res> {
     signal?.throwIfAborted();
-    const outcome = this.#outcomeOf(this.#add("addAndWait", request, options));
-    return this.#resultOf(await this.#wait((resolve) => void outcome.then(resolve), signal));
+    const add = this.#add("addAndWait", request, options);
+    const outcome = this.#outcomeOf(add);
+    const ended = await this.#wait((resolve) => {
+      void outcome.then(resolve);
+      return () => add.ticket ?? this.#hold?.value.cancel(add);
+    }, signal);
+    if (add.ticket === undefined) ticketOf(await add.accepted);
+    return resultOf(this.#decode(ended), true);
   }
 
   /**
@@ -140,11 +147,11 @@ export class Demand<Req = unknown, Res = unknown> {
     checkManyArguments(requests, options);
     this.announce();
     const optionsOf = typeof options === "function" ? options : () => options;
-    return addMany(
-      requests,
-      (request, index) => this.#add("addMany", request, optionsOf(request, index)),
-      (id) => new Handle(id, this),
-    );
+    // A call that has begun before `close` may finish within its grace period.
+    const isAdmitted = this.#closed === undefined;
+    const add = (request: MessageInput<Req>, index: number) =>
+      this.#add("addMany", request, optionsOf(request, index), isAdmitted);
+    return this.#track(addMany(requests, add, (id) => new Handle(id, this)));
   }
 
   /**
@@ -158,7 +165,8 @@ export class Demand<Req = unknown, Res = unknown> {
   async result(id: string, options: ResultOptions = {}): Promise<Res> {
     checkOptions("result", options, { signal: "unchecked" });
     options.signal?.throwIfAborted();
-    return this.#resultOf(await this.#wait((resolve) => this.#watch(id, resolve), options.signal));
+    const ended = await this.#wait((resolve) => this.#watch(id, resolve), options.signal);
+    return resultOf(this.#decode(ended), false);
   }
 
   /**
@@ -244,7 +252,7 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   /**
-   * Takes no more items, and waits for the adds without a response and for the outcomes that the
+   * Takes no more items, and waits for the adds that have begun and for the outcomes that the
    * program awaits. Other items continue in the sidecar. Without a sidecar the queue ends here, so
    * it waits for all its items. What is left after `graceMs` fails with `DEMAND_CLOSED`.
    * @throws {SdkError} `INVALID_OPTION`.
@@ -285,7 +293,12 @@ export class Demand<Req = unknown, Res = unknown> {
     throw new SdkError(failure === closedRefusal ? "CLOSED" : "NODE_FAILED", failure.message);
   }
 
-  #add(call: string, request: MessageInput<Req>, given: WorkItemOptions): Submission {
+  #add(
+    call: string,
+    request: MessageInput<Req>,
+    given: WorkItemOptions,
+    isAdmitted = this.#closed === undefined,
+  ): Submission {
     checkOptions(call, given, itemOptionTypes);
     this.announce();
     const span = startSpan("send", this.name, given.traceparent);
@@ -296,6 +309,7 @@ export class Demand<Req = unknown, Res = unknown> {
     };
     const message = this.#request.create(request);
     const add = this.#submit(
+      isAdmitted ? this.#hold?.value : undefined,
       message,
       span ? { ...options, traceparent: span.traceparent } : options,
     );
@@ -325,8 +339,7 @@ export class Demand<Req = unknown, Res = unknown> {
     void outcome.then(release);
   }
 
-  #submit(message: Req, options: WorkItemOptions): Submission {
-    const producer = this.#closed === undefined ? this.#hold?.value : undefined;
+  #submit(producer: Producer | undefined, message: Req, options: WorkItemOptions): Submission {
     if (producer === undefined) return new Submission(this).refuse(closedRefusal);
     let bytes: Uint8Array;
     try {
@@ -360,7 +373,7 @@ export class Demand<Req = unknown, Res = unknown> {
     return () => listeners.delete(listener);
   }
 
-  /** @param listen may return a function that stops listening. */
+  /** @param listen may return a function that is called if the signal aborts. */
   #wait(
     listen: (resolve: (ended: Ended) => void) => (() => void) | void,
     signal?: AbortSignal,
@@ -395,11 +408,6 @@ export class Demand<Req = unknown, Res = unknown> {
 
   #decode(ended: Ended): Outcome<Res> {
     return "kind" in ended ? decodeOutcome(this.#response, ended) : refusedOutcome(ended);
-  }
-
-  #resultOf(ended: Ended): Res {
-    if ("kind" in ended) return resultOf(decodeOutcome(this.#response, ended));
-    throw new ItemError(ended);
   }
 
   async #handle(add: Submission, request: Req): Promise<void> {

@@ -14,8 +14,8 @@ export class ItemError extends Error {
   /** For example `QUEUE_FULL`, `CANCELLED` or `QUEUE_AWAY`. docs/errors.md lists them. */
   readonly code: string;
   /**
-   * The add has failed without a response from the queue, so its item may exist. Repeat such an add
-   * only with an `idempotencyKey`.
+   * The call that has failed has added an item, or may have, because the queue has not responded.
+   * Repeat such a call only with an `idempotencyKey`.
    */
   readonly mayBeAdded: boolean;
   /** How long to wait before the call is repeated, in ms, if the queue has said so. */
@@ -45,15 +45,19 @@ export class WorkerError extends ItemError {
     brandError(this, "WorkerError");
   }
 
-  constructor(error: ApplicationError) {
-    super(error);
+  constructor(error: ApplicationError, mayBeAdded = false) {
+    super({ ...error, mayBeAdded });
     this.retryable = error.retryable;
     this.details = error.details;
   }
 }
 
-/** @throws {ItemError} unless the outcome is a result. */
-export function resultOf<Res>(outcome: Outcome<Res>): Res {
+/**
+ * @param mayBeAdded whether the call that waits has also added the item.
+ * @throws {ItemError} unless the outcome is a result.
+ */
+export function resultOf<Res>(outcome: Outcome<Res>, mayBeAdded: boolean): Res {
   if (outcome.kind === "result") return outcome.result;
-  throw outcome.kind === "error" ? new WorkerError(outcome.error) : new ItemError(outcome.system);
+  if (outcome.kind === "error") throw new WorkerError(outcome.error, mayBeAdded);
+  throw new ItemError({ ...outcome.system, mayBeAdded });
 }

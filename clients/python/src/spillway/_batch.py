@@ -84,7 +84,10 @@ class Batch(Generic[AnyTicket]):
 
     def _send_one(self, request: Any) -> Iterator[Entry]:
         index, self.read_count = self.read_count, self.read_count + 1
+        self._collect()
         try:
+            if self._failed:
+                raise SpillwayError("NOT_SENT", "It was not sent, because an earlier add failed.")
             self.producer.add(entry := self._entry_of(request))
         except SpillwayError as error:
             self._failed[index] = FailedAdd(index, request, error)

@@ -413,6 +413,9 @@ class _Demand(Generic[Request, Result]):
             raise TypeError(f"requests must be a list of requests, not a {type(requests).__name__}")
         check_option("each", each, each is None or callable(each), "a function")
         _check_add_options(options)
+        for key in ("idempotency_key", "unique_key"):
+            if options.get(key) is not None:
+                raise ValueError(f"One {key} would merge all items. Let `each` return one for each")
 
         def entry_of(request: Request) -> Entry:
             try:

@@ -66,6 +66,8 @@ class Entry:
         self.number = 0
         self.waiting_since = time.monotonic()
         self.was_sent = False
+        # Once a sidecar has accepted it, it waits for its outcome without a limit.
+        self.is_accepted = False
         self.may_be_shared = add is not None and bool(add.idempotency_key or add.unique_key)
         self.ticket = ""
         self.end: pb.Outcome | SpillwayError | None = None
@@ -258,6 +260,9 @@ class Producer(Stream):
         lookups = (*self._unsent_lookups, *self._sent_lookups.values())
         return not self._unanswered and all(lookup.has_ended() for lookup in lookups)
 
+    def _unaccepted(self) -> list[Entry]:
+        return [entry for entry in self._entries.values() if not entry.is_accepted]
+
     def _has_wanted_outcomes(self) -> bool:
         return not any(it.is_wanted or it.waiters for it in self._entries.values())
 
@@ -323,8 +328,9 @@ class Producer(Stream):
             self._settled.notify_all()
 
     def _take_ticket(self, entry: Entry, ticket: str) -> None:
+        entry.is_accepted = True
         if entry.is_answered():
-            return  # The response to a watch is no news.
+            return  # A watch has its ticket already.
         entry.ticket = ticket
         self._step(entry)
         if entry.is_watched:
@@ -379,7 +385,7 @@ class Producer(Stream):
         if is_refusal:
             self._fail_lookups(error)
             # Only the queue can say whether it has an add that was sent, so that one waits.
-            for entry in [it for it in self._unanswered.values() if not it.was_sent]:
+            for entry in [it for it in self._unaccepted() if not it.was_sent]:
                 self._end(entry, SpillwayError(error.code, error.message))
         # Watches go first, because adds can fill the window for as long as the queue is full.
         watches = [entry for entry in self._entries.values() if entry.is_answered()]
@@ -413,7 +419,7 @@ class Producer(Stream):
                 return self.close()
             with self.lock:
                 now = time.monotonic()
-                for entry in [] if self._is_open else list(self._unanswered.values()):
+                for entry in [] if self._is_open else self._unaccepted():
                     since = max(entry.waiting_since, self._down_since)
                     if now - since >= UNREACHABLE_LIMIT_SECONDS:
                         self._give_up(entry, self._unreachable_error(entry))
@@ -429,10 +435,11 @@ class Producer(Stream):
                 log.warning("An add to the %s has waited %.0f s. %s", self.title, waited, reason)
 
     def _unreachable_error(self, entry: Entry) -> SpillwayError:
+        fate = f"The item {'may have been' if entry.was_sent else 'was not'} added. "
         return SpillwayError(
             UNREACHABLE,
-            f"The sidecar could not be reached for {UNREACHABLE_LIMIT_SECONDS:g} s. The item "
-            f"{'may have been' if entry.was_sent else 'was not'} added. {self._down_reason}",
+            f"The sidecar could not be reached for {UNREACHABLE_LIMIT_SECONDS:g} s. "
+            f"{'' if entry.ticket else fate}{self._down_reason}",
         )
 
     def _answered(self, number: int) -> Entry | None:

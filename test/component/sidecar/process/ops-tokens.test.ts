@@ -51,6 +51,7 @@ test("exactly the routes of items and of search refuse a call without a token", 
     return lines.filter((_, index) => codes[index] === "UNAUTHENTICATED");
   };
   expect((await refusedWith()).toSorted()).toEqual([
+    "GET /v1/queues/error-messages",
     "GET /v1/queues/items",
     "GET /v1/queues/items/x",
     "GET /v1/queues/items/x/payloads",

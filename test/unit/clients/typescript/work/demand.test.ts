@@ -129,6 +129,34 @@ describe("an outcome", () => {
     expect(await all).toMatchObject([7, { result: 7 }, { result: 7 }]);
   });
 
+  test("that does not come says whether addAndWait has added the item", async () => {
+    const { demand, link, refuse } = open();
+    link.autoAccept = false;
+    const errors = Promise.all([1, 2].map((it) => demand.addAndWait(it).catch((error) => error)));
+    await tick();
+    link.accept(1n);
+    refuse(2);
+    await Promise.all([demand.close(), vi.advanceTimersByTimeAsync(25_000)]);
+    expect(await errors).toMatchObject([
+      { code: "DEMAND_CLOSED", mayBeAdded: true },
+      { ...full, mayBeAdded: false },
+    ]);
+  });
+
+  test("that addAndWait gives up cancels only an item that the queue had not accepted", async () => {
+    const { demand, link } = open();
+    link.autoAccept = false;
+    const waiting = new AbortController();
+    const waits = [1, 2].map((it) => demand.addAndWait(it, { signal: waiting.signal }));
+    await tick();
+    link.accept(1n);
+    waiting.abort();
+    await Promise.allSettled(waits);
+    link.accept(2n);
+    await tick();
+    expect(link.cancelled).toEqual(["ticket-2"]);
+  });
+
   test("is thrown if it is no result", async () => {
     const { demand, link } = open();
     const errors = Promise.all(["a", "b"].map((id) => demand.result(id).catch((it) => it)));
@@ -230,6 +258,31 @@ describe("addMany", () => {
     expect(error.added.map(({ index, item }) => [index, item.id])).toEqual(
       read.filter((it) => it !== 1 && it !== 2).map((it) => [it, `ticket-${it + 1}`]),
     );
+  });
+
+  test("sends nothing after a refusal that came while it read", async () => {
+    const { demand, link, refuse } = open();
+    link.autoAccept = false;
+    async function* slow() {
+      yield* ["a", "b"];
+      await tick();
+      link.accept(1n);
+      refuse(2);
+      await tick();
+      yield "c";
+    }
+    const error = await demand.addMany(slow()).catch((it: unknown) => it);
+    const refused = [{ error: full }, { request: "c", error: { code: "NOT_SENT" } }];
+    expect(error).toMatchObject({ added: [{ index: 0 }], refused, mayBeAdded: true });
+    expect(link.adds).toHaveLength(2);
+  });
+
+  test("may finish during a close, which refuses a later call", async () => {
+    const { demand } = open();
+    const [added, closed] = [demand.addMany(numbers([], 2_500)), demand.close()];
+    await expect(demand.addMany([1])).rejects.toMatchObject({ code: "DEMAND_CLOSED" });
+    expect(await added).toHaveLength(2_500);
+    await closed;
   });
 
   test("says what it has added when the iterable throws, and shows no request in a log", async () => {

@@ -54,6 +54,12 @@ describe("POST items", () => {
     expect((await add(fixture, { headers, body: Buffer.alloc(0) })).statusCode).toBe(202);
   });
 
+  test("asks for the outcome if the caller waits for it", async () => {
+    const fixture = await apiFixture();
+    await add(fixture, { headers: { prefer: "wait=0" } });
+    expect(fixture.node.optionsOf("t1")).toEqual({ withoutOutcome: false });
+  });
+
   test("passes every option header to the node", async () => {
     const fixture = await apiFixture();
     const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
@@ -76,6 +82,7 @@ describe("POST items", () => {
       orderingKey: "o",
       submitter: "s",
       traceparent,
+      withoutOutcome: true,
     });
   });
 
@@ -93,7 +100,7 @@ describe("POST items", () => {
       body: {},
       headers: Object.fromEntries(names.map((name) => [name, header])),
     });
-    expect(fixture.node.optionsOf("t1")).toEqual(options);
+    expect(fixture.node.optionsOf("t1")).toMatchObject(options);
     const payload = { items: [{ request: {}, options }] };
     const url = "/v1/demands/pictures/items/batch";
     const batch = await fixture.app.inject({ method: "POST", url, payload });
@@ -110,7 +117,7 @@ describe("POST items", () => {
       await add(fixture, { headers: { traceparent } });
     }
     for (const ticket of ["t1", "t2", "t3"]) {
-      expect(fixture.node.optionsOf(ticket)).toEqual({});
+      expect(fixture.node.optionsOf(ticket)).toEqual({ withoutOutcome: true });
     }
   });
 
@@ -375,7 +382,11 @@ describe("a batch add", () => {
       { problem: { code: "INVALID_ARGUMENT", fieldPath: "items[2].options.deadline" } },
       { ticket: "t2" },
     ]);
-    expect(fixture.node.optionsOf("t1")).toEqual({ priority: 9, delayMs: 1_000 });
+    expect(fixture.node.optionsOf("t1")).toEqual({
+      priority: 9,
+      delayMs: 1_000,
+      withoutOutcome: true,
+    });
   });
 
   test.each([
