@@ -55,8 +55,9 @@ export function formatLapses(lapses: Lapses | undefined, nowMs: number): string 
 export function staleRefusal(lease: HeldLease, itemState?: string): WorkRefusal {
   const { endReason, endDetail, autoRenewed, target } = lease;
   if (endReason !== "LEASE_LOST") {
-    const now = itemState === undefined ? "another worker may have the item" : `now ${itemState}`;
-    const why = endReason === "CANCELLED" ? endDetail : `the item is ${now}`;
+    const now =
+      itemState === undefined ? "another worker may have the item" : `the item is now ${itemState}`;
+    const why = endReason === "CANCELLED" ? endDetail : now;
     const detail = `The lease has ended: ${why}. Drop the result.`;
     return { code: "STALE_LEASE", detail };
   }
