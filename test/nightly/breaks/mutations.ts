@@ -42,6 +42,20 @@ export const mutations: readonly SourceBreak[] = [
     to: "const tombstone = 0xffff_fffe;",
   },
   {
+    name: "failover-starts-a-delay-again",
+    checker: "test/unit/sidecar/work/queue/restore.test.ts",
+    file: "sidecar/work/queue/restore.ts",
+    from: "store.add(item, recordedAtMs + Math.min(",
+    to: "store.add(item, nowMs + Math.min(",
+  },
+  {
+    name: "spread-ignores-hosts",
+    checker: "test/unit/sidecar/work/replication/spread.test.ts",
+    file: "sidecar/work/replication/spread.ts",
+    from: "({ host }) => host !== self.host",
+    to: "(it) => it !== self",
+  },
+  {
     name: "record-layout-changes",
     checker: "test/unit/sidecar/sessions/store/record-bytes.layout.test.ts",
     file: "sidecar/sessions/store/record-bytes.ts",

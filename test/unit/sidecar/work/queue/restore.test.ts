@@ -64,6 +64,18 @@ describe.each([
   });
 });
 
+test("a delay runs from its add, however long the replica has held the record", () => {
+  const [before, after] = [new DemandRig(), new DemandRig()];
+  addKeyed(before, 1, 10_000);
+  const records = recordsOf(before.queue, before.nowMs);
+  after.nowMs = before.nowMs + 9_000;
+  after.queue.restore(records, before.queue.numbers, after.nowMs);
+  after.elapse(999);
+  expect(drain(after)).toEqual([]);
+  after.elapse(1);
+  expect(drain(after)).toEqual([1]);
+});
+
 test("items that are added after a restart stay behind the records that were not rewritten", () => {
   const first = new DemandRig({ retention: { maxItems: 1 } });
   for (const name of [1, 2, 3]) first.cancel(addKeyed(first, name));

@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import type { DemandPod, Term } from "../../../../../sidecar/terms/queue-term.ts";
+import { Spread } from "../../../../../sidecar/work/replication/spread.ts";
 import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
 
 /** Three pods that start one after the other, so that the first gets every queue. */
@@ -42,6 +44,22 @@ test("no queue is moved while pods come and go", async () => {
   await pods.kill(extra);
   await time.elapse(45_000);
   expect(terms()).toEqual(before);
+});
+
+test("no move puts a backup on the primary's host while a pod runs on another", () => {
+  const pods = ["one", "two", "one", "one", "two"].map((host, index): DemandPod => {
+    const member = { nodeId: `web-${index}`, incarnation: 1 };
+    return { ...member, host, state: "running", isEligible: true, startedAtMs: 0 };
+  });
+  const [primary, backup] = pods as [DemandPod, DemandPod];
+  const term: Term = { number: 1, queueId: 1, primarySince: 1, primary, backup };
+  const terms = () => Array.from({ length: 30 }, () => term);
+  const targets = terms().map((_, index) => {
+    const spread = new Spread({ demand: `d${index}`, terms, calmMs: 0 });
+    spread.noticed({ term, pods }, 0);
+    return spread.plan(term, 0)?.backup.nodeId;
+  });
+  expect(new Set(targets)).toEqual(new Set(["web-1", "web-4"]));
 });
 
 test("a pod keeps two queues", async () => {
