@@ -4,7 +4,7 @@
  * knows it and it has had time to announce itself.
  */
 import { assertNever, type NodeId } from "../../../runtime/pure/ports.ts";
-import type { DiscoverySource } from "./sighting.ts";
+import { announcementSources, type DiscoverySource } from "./sighting.ts";
 
 /** The possible results of the measurement. */
 export const multicastFindings = [
@@ -31,7 +31,7 @@ export type MulticastFinding = (typeof multicastFindings)[number];
 /** A finding with the counts behind it. */
 export interface MulticastReach {
   readonly finding: MulticastFinding;
-  /** Known nodes whose announcements are heard by multicast. */
+  /** Known nodes whose announcements are heard by multicast, directly or through the agent. */
   readonly heard: number;
   /** The heard nodes, plus the known nodes that have had time to be heard. */
   readonly known: number;
@@ -74,8 +74,8 @@ export class MulticastMeter {
     this.#knownSinceMs = sinceMs;
     if (!sample.hasInterface) return { finding: "NO_INTERFACE", heard: 0, known: 0 };
     if (sample.neighbours.length > 0) this.#graceEndsAtMs ??= nowMs + this.#graceMs;
-    const heard = sample.neighbours.filter(({ sources }) => sources.includes("multicast"));
-    const silent = sample.neighbours.filter(({ sources }) => !sources.includes("multicast"));
+    const heard = sample.neighbours.filter(isHeard);
+    const silent = sample.neighbours.filter((it) => !isHeard(it));
     const unheard = silent.filter(
       ({ nodeId }) => nowMs - (sinceMs.get(nodeId) ?? nowMs) >= this.#graceMs,
     );
@@ -86,6 +86,11 @@ export class MulticastMeter {
       known: heard.length + unheard.length,
     };
   }
+}
+
+/** The discovery agent passes on what it has received by multicast. */
+function isHeard({ sources }: KnownNode): boolean {
+  return announcementSources.some((it) => sources.includes(it));
 }
 
 function findingOf(

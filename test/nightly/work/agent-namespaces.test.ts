@@ -130,12 +130,12 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       // Nobody knows of the other machine: what is known is heard.
       await allKnow(false, { finding: "ALL_HEARD", heard: 1, known: 1 });
       const agents = startAgents();
-      await allKnow(true, { finding: "ONLY_SAME_NODE", heard: 1, known: 3 });
+      await allKnow(true, { finding: "ALL_HEARD", heard: 3, known: 3 });
       // Agents that go take nothing with them but what they brought.
       for (const agent of agents) agent.kill();
       await allKnow(false, { finding: "ALL_HEARD", heard: 1, known: 1 });
       startAgents();
-      await allKnow(true, { finding: "ONLY_SAME_NODE", heard: 1, known: 3 });
+      await allKnow(true, { finding: "ALL_HEARD", heard: 3, known: 3 });
     });
   },
 );

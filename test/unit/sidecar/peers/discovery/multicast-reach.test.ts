@@ -31,6 +31,11 @@ function settled(neighbours: readonly KnownNode[]): MulticastReach {
 
 describe("the multicast reach", () => {
   test.each<[string, readonly KnownNode[], MulticastReach]>([
+    [
+      "the discovery agent passes the announcements of other hosts on",
+      [heard("here-1"), { nodeId: "there-1", sources: ["control", "agent"] }],
+      { finding: "ALL_HEARD", heard: 2, known: 2 },
+    ],
     ["no peer is known", [], { finding: "NOBODY_KNOWN", heard: 0, known: 0 }],
     [
       "no announcement is received",
@@ -69,11 +74,6 @@ describe("the multicast reach", () => {
     ],
   ])("has the right finding and counts when %s", (_, neighbours, reach) => {
     expect(settled(neighbours)).toEqual(reach);
-  });
-
-  test("does not count a node as heard if only the discovery agent relayed it", () => {
-    const byAgent: KnownNode = { nodeId: "there-1", sources: ["control", "agent"] };
-    expect(settled([byAgent])).toMatchObject({ finding: "NONE_HEARD" });
   });
 
   test("is NO_INTERFACE without a network interface", () => {
