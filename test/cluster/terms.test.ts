@@ -152,6 +152,6 @@ test("a backup takes over with all items, and the loss of the last pod is counte
   await eventually(async () => {
     const events = await api.list(`/api/v1/namespaces/${namespace}/events`);
     const reasons = events.map((it) => it["reason"]);
-    return ["Failover", "QueueLost", "ItemsLost"].every((it) => reasons.includes(it));
+    return ["Failover", "QueueLost"].every((it) => reasons.includes(it));
   }, patient);
 });

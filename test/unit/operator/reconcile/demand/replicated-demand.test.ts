@@ -92,11 +92,11 @@ test("a planned switchover of primary and backup leaves the Demand Ready", () =>
   ]);
 });
 
-test("a loss is recorded once, and the restart of a single sidecar is not a loss", () => {
+test("a loss is recorded once without a second event, and the restart of a single sidecar is not a loss", () => {
   const time = new Date(nowMs).toISOString();
   const loss = { pod: "a", start: "uid-a/1", cause: "PairEnded", items: 5, time } as const;
   const first = decide({ loss });
-  expect(first.events.map(({ reason }) => reason)).toEqual(["ItemsLost"]);
+  expect([first.status.losses, first.events]).toEqual([[loss], []]);
   expect(decide({ loss }, primary(), first.status)).toMatchObject({
     status: { losses: [loss] },
     events: [],
