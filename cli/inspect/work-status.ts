@@ -78,13 +78,17 @@ export interface WorkStatus {
 /**
  * Sidecars that did not respond are left out.
  * @param target The folder or namespace as a command argument: `demo`, `-n shop`.
- * @param isReportedElsewhere Leaves out the problems of a Demand's primary and backup.
+ * @param isReportedElsewhere Leaves out the problems of a Demand's primary and backup, or that it
+ *   has no provider.
  * @param known All sidecars, also those that were not queried or no longer exist.
  */
 export function workStatus(
   observed: readonly ObservedSidecar[],
   target: string,
-  isReportedElsewhere: (demand: DemandStatus) => boolean = () => false,
+  isReportedElsewhere: (
+    demand: DemandStatus,
+    subject: "replication" | "providers",
+  ) => boolean = () => false,
   known: readonly Pick<ObservedSidecar, "name" | "nodeId">[] = observed,
 ): WorkStatus {
   const reports = observed.flatMap(({ report }) => (report.ok ? [report] : []));
@@ -105,10 +109,13 @@ export function workStatus(
         const { name, replication } = demand;
         const all = byName.get(name) ?? [];
         const queues = withQueue(all);
-        const isShown = replication && all.some(isActive) && !isReportedElsewhere(demand);
+        const isShown =
+          replication && all.some(isActive) && !isReportedElsewhere(demand, "replication");
+        const isExplained =
+          hasContractMismatch(name, reports) || isReportedElsewhere(demand, "providers");
         return [
           ...(isShown === true ? replicationProblems(name, replication) : []),
-          ...demandProblems(demand, queues, hasContractMismatch(demand.name, reports)),
+          ...demandProblems(demand, queues, isExplained),
           ...keyProblems(demand.name, queues.filter(isActive)),
           // The items of a removed demand cannot be redriven.
           ...failingProblems(demand, target),
@@ -216,11 +223,11 @@ function hasContractMismatch(name: string, reports: readonly GoodReport[]): bool
     .some(({ demand, state }) => demand === name && state === "incompatible");
 }
 
-/** @param isMismatchReported A capability's problem already explains why there is no provider. */
+/** @param isExplained Another problem, or the operator's scaling, explains a lack of providers. */
 function demandProblems(
   demand: DemandStatus,
   queues: readonly DemandReport[],
-  isMismatchReported: boolean,
+  isExplained: boolean,
 ): Problem[] {
   const { name, providers, desiredProviders, connectedProviders, counts } = demand;
   const which = queues.length === 1 ? `The Demand ${name}` : `A queue of the Demand ${name}`;
@@ -231,7 +238,7 @@ function demandProblems(
     const verb = counts.ready === 1 ? "waits" : "wait";
     const waiting = counts.ready === 0 ? "" : `, and ${counts.ready} of its items ${verb}`;
     const text = `The Demand ${name} has no provider${waiting}`;
-    if (!isMismatchReported) problems.push(problem("NO_PROVIDER", text));
+    if (!isExplained) problems.push(problem("NO_PROVIDER", text));
   } else if (connectedProviders < desiredProviders) {
     const found = `${connectedProviders} of ${desiredProviders} desired providers`;
     problems.push(problem("PROVIDERS_MISSING", `${which} has ${found}`));

@@ -97,7 +97,8 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
       return [{ name: pod.metadata.name, nodeId: uidOf(pod), report: shown }];
     }),
     `-n ${observed.namespace}`,
-    (demand) => isLeftToOperator(demand, observed),
+    (demand, subject) =>
+      (subject === "providers" ? isScaledToZero : isLeftToOperator)(demand, observed),
     names,
   );
   const demands = observed.demands.map((read) => demandOf(read, work.demands, observed.nowEpochMs));
@@ -160,6 +161,13 @@ export function canRespond(pod: Pod): boolean {
 export function whyUnreachable(pod: Pod): string | undefined {
   if (canRespond(pod)) return undefined;
   return isOnLostNode(pod) ? "its node is not ready" : `it is ${phaseOf(pod)}`;
+}
+
+/** Whether the operator has stopped all workers, and no item needs one yet. */
+function isScaledToZero({ name, counts }: DemandStatus, { demands }: ObservedNamespace): boolean {
+  const stored = demands.find(({ resource }) => resource.metadata.name === name);
+  const conditions = stored?.resource.status?.conditions ?? [];
+  return counts.ready === 0 && conditions.some(({ reason }) => reason === "ScaledToZero");
 }
 
 /** The names of the resources whose pods have all finished, as those of a Job do. */

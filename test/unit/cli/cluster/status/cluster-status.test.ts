@@ -400,6 +400,20 @@ test.each(problems)("status reports the problem: %s", (_name, seen, expected) =>
   expect(clusterStatus(observed(seen)).problems).toEqual(expected);
 });
 
+test("workers that are scaled to zero are a problem only once an item waits for them", () => {
+  const codesOf = (reason: string, ready: number) => {
+    const queue = { ...liveDemand, counts: { ...liveDemand.counts, ready } };
+    const pods = [pod("web-0", { report: report({ demands: [queue] }) })];
+    const demands = [demand({ conditions: [condition("Ready", "True", reason, "")] })];
+    return clusterStatus(observed({ pods, demands })).problemCodes;
+  };
+  expect(codesOf("ScaledToZero", 0)).toEqual([]);
+  expect([codesOf("ScaledToZero", 1), codesOf("Serving", 0)]).toEqual([
+    ["NO_PROVIDER"],
+    ["NO_PROVIDER"],
+  ]);
+});
+
 test("a missing primary or backup is reported once, and not if the primary was not queried", () => {
   const alone = condition("Redundant", "False", "PrimaryAlone", "Start a second pod.");
   const statusOf = (role: string, conditions: object[], ...others: ObservedPod[]) => {
