@@ -1,7 +1,7 @@
 /** docs/without-kubernetes.md, followed word by word on three hosts with the packed package. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
@@ -31,10 +31,6 @@ class Hosts {
   readonly #namespaces = makeHosts(names.length, "10.0.0");
 
   constructor() {
-    const bin = join(installed, "node_modules/.bin");
-    mkdirSync(bin, { recursive: true });
-    chmodSync(join(installed, "node_modules/spillway-cli/dist/cli/main.js"), 0o755);
-    symlinkSync("../spillway-cli/dist/cli/main.js", join(bin, "spillway"));
     const scp = `#!/bin/bash\nto="\${!#}"; cp "\${@:1:$#-1}" "${this.#root}/\${to/://}"\n`;
     writeFileSync(join(this.#root, "scp"), scp, { mode: 0o755 });
     for (const name of names) {
