@@ -46,7 +46,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "renewals-do-not-wait",
     checker: "overlap",
-    firstSeed: 1_362,
+    firstSeed: 62,
     file: `${folder}primary.ts`,
     from: "    this.#uncommitted.add(effects, { tick: this.#tick, write: this.#log?.lastWrite ?? 0 });",
     to: `const isRenewal = (it) => it.message?.kind.case === "renewed";
