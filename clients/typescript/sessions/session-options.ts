@@ -142,7 +142,7 @@ export function fromLruOptions(options: LruOptions): SessionCacheOptions {
   };
 }
 
-/** @param defaultSocketPath is empty if no sidecar is known. @throws {SdkError} `INVALID_OPTION`. */
+/** @param defaultSocketPath is empty without a sidecar. @throws {SdkError} `INVALID_OPTION`. */
 export function resolveSessionOptions(
   options: SessionCacheOptions,
   defaultSocketPath = "",
