@@ -238,7 +238,7 @@ def test_giving_up_on_an_add_cancels_no_item_that_another_add_shares(rig: Rig, k
             proxy.drops_responses = True
             adding = asyncio.gather(
                 demand.add(1, **{key: "earlier"}),
-                demand.add_many([2], **{key: "repeated"}),
+                demand.add_many([2], each=lambda _: {key: "repeated"}),
             )
             await asyncio.to_thread(eventually, lambda: len(demand._producer()._pending) == 2)
             adding.cancel()
