@@ -46,7 +46,7 @@ export interface ReconnectorOptions<Command, Event> extends StreamListener<Event
   /** The first command of each stream. */
   readonly open: Command;
   readonly warn: WarningListener;
-  /** Whether the waits between two streams do. */
+  /** Whether the backoff between two streams keeps the process alive. */
   readonly keepsProcessAlive: boolean;
 }
 

@@ -91,7 +91,7 @@ export type ResolvedConfig =
 /** Source: sockaddr_un(7), minus the terminating zero. */
 const socketPathLimitBytes = 107;
 
-/** What the program has set, by the name of the call. */
+/** The program's settings, by the name of the call that has made each. */
 interface Calls {
   readonly useSidecar?: string;
   readonly setCredentials?: Credentials;

@@ -21,7 +21,7 @@ import { type Optional, resolveSettings } from "../work/demand-options.ts";
 import type { Manifests } from "./manifests.ts";
 import type { TestOptions } from "./test-values.ts";
 
-/** What a test node needs besides the options of `reset`. */
+/** The dependencies of a test node. */
 export interface TestNodeComponents {
   readonly manifests: Manifests | undefined;
   /** Whether the program would run without a sidecar, so that the settings in its code hold. */

@@ -111,7 +111,7 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   /**
-   * Adds an item and waits for its result. It is faster than `add` and then `result`. If the
+   * Adds an item and waits for its result. It saves the round trip of a later `result`. If the
    * signal aborts before the queue has accepted the item, the item is cancelled.
    * @throws {ItemError} what `add` and `result` throw.
    */
@@ -124,9 +124,11 @@ export class Demand<Req = unknown, Res = unknown> {
     const outcome = this.#outcomeOf(add);
     const ended = await this.#wait((resolve) => {
       void outcome.then(resolve);
-      return () => add.ticket ?? this.#hold?.value.cancel(add);
+      return () => {
+        if (add.ticket === undefined) this.#hold?.value.cancel(add);
+      };
     }, signal);
-    if (add.ticket === undefined) ticketOf(await add.accepted);
+    if (add.ticket === undefined && add.refusal !== undefined) throw new ItemError(add.refusal);
     return resultOf(this.#decode(ended), true);
   }
 
@@ -315,19 +317,15 @@ export class Demand<Req = unknown, Res = unknown> {
     );
     const { testMode, config } = this.#program;
     if (testMode !== undefined) void this.#track(this.#observe(add, options, testMode));
-    this.#inFlight.add();
-    void add.accepted.then((ticket) => {
-      if (typeof ticket === "string") span?.end(ticket, undefined);
-      else span?.end(undefined, ticket.code);
-      this.#inFlight.done();
-    });
+    if (span !== undefined) void add.accepted.then(() => span.end(add.ticket, add.refusal?.code));
+    void this.#track(add.accepted);
     if (this.#handler !== undefined) void this.#track(this.#handle(add, message));
     // A queue in this process would end with it.
     else if (config.isEmbedded) void this.#track(this.#outcomeOf(add));
     return add;
   }
 
-  /** The test holds the queue until the item has ended, because a sidecar's outlives `close`. */
+  /** Keeps the test's queue open until the item has ended, as a sidecar does after `close`. */
   async #observe(add: Submission, options: WorkItemOptions, testMode: TestMode): Promise<void> {
     const bytes = add.request;
     const ticket = await add.accepted;

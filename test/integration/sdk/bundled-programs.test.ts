@@ -1,4 +1,4 @@
-/** What a bundler makes of the packed library. test/nightly/stacks tries the other bundlers. */
+/** Rolldown bundles the packed library here. test/nightly/stacks tries the other bundlers. */
 import { execFileSync } from "node:child_process";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";

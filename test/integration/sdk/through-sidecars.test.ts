@@ -1,4 +1,4 @@
-/** What the SDK promises with real sidecars: of several pods, and of whole processes. */
+/** These tests use the SDK through real sidecars, at several pods and in whole processes. */
 import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
