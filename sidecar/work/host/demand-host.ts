@@ -4,50 +4,35 @@
  * explains the protocol.
  */
 import type { BatchEngine, BatchPump } from "../../../runtime/engine/batch-pump.ts";
-import { nextCronEpochMs } from "../../../runtime/calendar.ts";
 import type { DemandReport, ReplicationReport } from "../../reports/demand-report.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import type { Term, TermRequest } from "../../terms/queue-term.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
-import { compareContracts } from "../../contract/contract-difference.ts";
 import type { Refusal, Result } from "../../refusals/refusal.ts";
 import type { ChannelHandler, ChannelId } from "../../peers/channels.ts";
 import { AddedOutcomes } from "./added-outcomes.ts";
-import { type NodeContract, validatePayload } from "./contracts.ts";
+import type { NodeContract } from "./contracts.ts";
+import { EarlierTotals } from "./earlier-totals.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import type { DeadSelection, DemandReply, WorkPeer } from "../queue/demand-events.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
-import { DemandQueue } from "../queue/demand-queue.ts";
+import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { ItemInfo, SystemCode } from "../core/item.ts";
 import { QueueHistory } from "../items/queue-history.ts";
 import { removedDemand } from "../core/refusal.ts";
-import type {
-  DemandSnapshot,
-  DemandTotals,
-  OutcomeEntry,
-  QueueExposure,
-} from "../core/snapshot.ts";
-import {
-  droppedOutcome,
-  isTicket,
-  lostItem,
-  type TicketParts,
-  type Tickets,
-} from "../core/ticket.ts";
+import type { DemandSnapshot, OutcomeEntry, QueueExposure } from "../core/snapshot.ts";
+import { droppedOutcome, isTicket, lostItem, type TicketParts } from "../core/ticket.ts";
 import { explanationViewOf } from "../service/explanation-view.ts";
 import { createHostPump, type HostComponents } from "./host-components.ts";
 import { decodeToDemand, encodeToProvider } from "../wire/work-messages.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
 import { PendingCalls, refusalOf } from "./pending-calls.ts";
-import { LogSlots } from "./log-slots.ts";
-import {
-  QueuePod,
-  type QueuePodEffect,
-  type QueuePodInput,
-  type StoredReplica,
-} from "../replication/index.ts";
+import { noReply, uncommitted, whyNotInQueue } from "./host-refusals.ts";
+import type { LogSlots } from "./log-slots.ts";
+import type { QueuePod, QueuePodEffect, QueuePodInput } from "../replication/index.ts";
 import { PodChannels } from "./pod-channels.ts";
 import { primaryAway } from "./queue-away.ts";
+import { QueueFactory } from "./queue-factory.ts";
 import { isSamePrepared, type PreparedDemand } from "./work-options.ts";
 import type {
   AddOptions,
@@ -90,22 +75,21 @@ export class DemandHost implements ChannelHandler {
   readonly podChannels: PodChannels;
   readonly #components: HostComponents;
   readonly #events: DemandHostEvents;
+  readonly #factory: QueueFactory;
   readonly #pod: QueuePod;
   readonly #pump: BatchPump<QueuePodInput, QueuePodEffect>;
   readonly #disk: LogSlots | undefined;
   readonly #unwatch: (() => void) | undefined;
   readonly #added = new AddedOutcomes();
+  readonly #earlierTotals = new EarlierTotals();
   readonly #slabs = new SlabAllocator();
   readonly #calls = new PendingCalls<DemandReply>();
   readonly #drained = Promise.withResolvers<void>();
   #prepared: PreparedDemand;
-  /** The term and the queue as of the last tick. */
-  #last: { readonly term: Term; readonly queue: DemandQueue | undefined } | undefined;
+  /** The term as of the last tick. */
+  #lastTerm: Term | undefined;
   /** An empty queue, which a pod shows while it is not the primary. */
   #standIn: DemandQueue | undefined;
-  /** The totals of the queues that this pod had before, so that no counter goes back. */
-  #earlierTotals: DemandTotals | undefined;
-  #issuer: { readonly queueId: number; readonly tickets: Tickets } | undefined;
   #removedUntilMs = Infinity;
   #isShortOfMemory = false;
   #hasMissingItems = false;
@@ -125,8 +109,12 @@ export class DemandHost implements ChannelHandler {
     this.#components = components;
     this.#events = events;
     this.#prepared = prepared;
-    this.#disk = this.#openDisk();
-    this.#pod = this.#createPod(this.#disk?.read({ isCleared: replaced?.isReplicated === false }));
+    this.#factory = new QueueFactory(components, () => this.#prepared);
+    this.#disk = this.#factory.openDisk();
+    this.#pod = this.#factory.createPod(
+      { terms: () => events.terms(), createQueue: (queueId) => this.#createQueue(queueId) },
+      this.#disk?.read({ isCleared: replaced?.isReplicated === false }),
+    );
     this.outcomes = new OutcomeStreams({
       incarnation: components.self.incarnation,
       source: {
@@ -323,16 +311,12 @@ export class DemandHost implements ChannelHandler {
 
   /** Why this pod does not have an item. `QUEUE_LOST` also stands for "it is at another pod". */
   whyMissing(ticket: string, parts: TicketParts): Refusal {
-    const { queue } = this.#pod;
+    const { queue, term } = this.#pod;
     if (queue === undefined || this.#pod.hasLost(parts)) return lostItem;
-    if (this.isReplicated) {
-      if (parts.incarnation < (this.term?.queueId ?? 0)) return endedWithQueue;
-      const hasAllOutcomes = queue.lastOutcome() + queue.openItems === queue.itemCount;
-      return hasAllOutcomes ? neverAdded : notInQueue;
-    }
+    if (this.isReplicated) return whyNotInQueue(queue, term?.queueId ?? 0, parts);
     if (!this.isIssuerOf(ticket, parts)) return lostItem;
     // Only the process that issued a ticket can verify it.
-    const own = this.#tickets.resolve(ticket, parts);
+    const own = this.#factory.tickets.resolve(ticket, parts);
     return own.ok || own.refusal === lostItem ? droppedOutcome() : own.refusal;
   }
 
@@ -370,7 +354,7 @@ export class DemandHost implements ChannelHandler {
   /** Counters and sizes, for metrics and reports. Only the primary counts items and providers. */
   snapshot(): DemandSnapshot {
     const snapshot = this.queue.snapshot(this.#components.clock.nowMs());
-    const totals = addCounts(snapshot.totals, this.#earlierTotals);
+    const totals = this.#earlierTotals.addTo(snapshot.totals);
     return { ...snapshot, ...this.#podReport(), totals };
   }
 
@@ -482,42 +466,6 @@ export class DemandHost implements ChannelHandler {
     return this.exposure.unsavedItems;
   }
 
-  get #tickets(): Tickets {
-    const queueId = this.#pod.term?.queueId ?? 0;
-    if (this.#issuer?.queueId !== queueId) {
-      this.#issuer = { queueId, tickets: this.#components.tickets.of(this.name, queueId) };
-    }
-    return this.#issuer.tickets;
-  }
-
-  #openDisk(): LogSlots | undefined {
-    const { openStore, isPersistent = false } = this.#components;
-    const { durability, dedicated } = this.options.queue;
-    // The producers of a dedicated queue are never sent a replica, and usually have no claim.
-    const hasDisk = durability === "disk" || (dedicated?.storage !== undefined && isPersistent);
-    const store = hasDisk ? openStore?.() : undefined;
-    const uid = (): string => this.#prepared.uid ?? "";
-    const demand = { name: this.name, uid, isGroupOfOne: !this.isReplicated };
-    return store && new LogSlots(demand, { ...this.#components, store });
-  }
-
-  #createPod(stored: StoredReplica | undefined): QueuePod {
-    const { self, random } = this.#components;
-    const tickets = (): Tickets => this.#tickets;
-    const components = {
-      self: { nodeId: self.nodeId, incarnation: self.incarnation },
-      random,
-      isGroupOfOne: !this.isReplicated,
-      spread: { demand: this.name, terms: () => this.#events.terms() },
-      options: () => this.options,
-      createQueue: (queueId: number) => this.#createQueue(queueId),
-      get tickets() {
-        return tickets();
-      },
-    };
-    return new QueuePod(components, stored);
-  }
-
   #engine(): BatchEngine<QueuePodInput, QueuePodEffect> {
     const pod = this.#pod;
     return {
@@ -533,25 +481,8 @@ export class DemandHost implements ChannelHandler {
   }
 
   #createQueue(queueId: number): DemandQueue {
-    const { name, contract, options } = this.#prepared;
-    const { self, random, clock, wallClock } = this.#components;
-    const calendar = { nowEpochMs: () => wallClock.nowEpochMs(), nextEpochMs: nextCronEpochMs };
-    const queue = new DemandQueue(
-      { name, contract: contract.work, options },
-      {
-        self,
-        random,
-        tickets: this.#tickets,
-        ...(this.isReplicated && { queueId }),
-        // The stand-in runs no schedules.
-        ...(queueId > 0 && { calendar }),
-        // Read on each call, because the contract of a running Demand can change.
-        results: { check: (result) => validatePayload(this.contract.resolved.response, result) },
-        compareContracts,
-        digestOf: (request) => this.contract.resolved.request.digest(request),
-      },
-    );
-    const [nowMs, untilMs] = [clock.nowMs(), this.#removedUntilMs];
+    const queue = this.#factory.createQueue(queueId);
+    const [nowMs, untilMs] = [this.#components.clock.nowMs(), this.#removedUntilMs];
     queue.take({ type: "memory", isShort: this.#isShortOfMemory, dropBytes: 0 }, nowMs);
     if (untilMs !== Infinity) queue.take({ type: "remove", untilMs }, nowMs);
     return queue;
@@ -610,7 +541,7 @@ export class DemandHost implements ChannelHandler {
     this.#components.onQueueRan?.();
     this.backpressure.update();
     const times = this.queue.takeTimes();
-    const tally = addCounts(this.queue.tally(), this.#earlierTotals);
+    const tally = this.#earlierTotals.addTo(this.queue.tally());
     this.history.record(tally, times, wallClock.nowEpochMs());
     onItemTimes?.(this.name, times);
     if (!this.isReplicated) return;
@@ -672,21 +603,18 @@ export class DemandHost implements ChannelHandler {
   #noteTerm(): void {
     const { logger, clock } = this.#components;
     const { term, queue } = this.#pod;
-    const before = this.#last;
+    const before = this.#lastTerm;
     if (term === undefined) return;
-    this.#last = { term, queue };
-    if (before?.queue !== undefined && before.queue !== queue) {
-      const { totals } = before.queue.snapshot(clock.nowMs());
-      this.#earlierTotals = addCounts(totals, this.#earlierTotals);
-    }
-    if (term === before?.term) return;
+    this.#lastTerm = term;
+    this.#earlierTotals.follow(queue, clock.nowMs());
+    if (term === before) return;
     this.podChannels.setPair(term.primary.nodeId, term.backup?.nodeId);
     const { role, primary, backup } = this.replication() ?? {};
     const fields = { demand: this.name, term: term.number, role, primary, backup };
-    const isSameQueue = before?.term.queueId === term.queueId;
+    const isSameQueue = before?.queueId === term.queueId;
     if (before === undefined || isSameQueue) logger.info(fields, "the queue has a new term");
     else logger.info(fields, "the queue has ended, and another begins");
-    if (!isSameQueue || before.term.primarySince !== term.primarySince) {
+    if (!isSameQueue || before.primarySince !== term.primarySince) {
       this.#events.primaryChanged();
     }
   }
@@ -702,47 +630,3 @@ export class DemandHost implements ChannelHandler {
     if (input !== undefined && "call" in input) this.#calls.resolve(input.call, { kind: "failed" });
   }
 }
-
-/** Adds to each counter the earlier one with its name, if there is one. */
-function addCounts<Name extends string>(
-  counts: Readonly<Record<Name, number>>,
-  earlier: DemandTotals | undefined,
-): Record<Name, number> {
-  if (earlier === undefined) return counts;
-  const byName: Readonly<Record<string, number>> = { ...earlier };
-  const sums: Record<Name, number> = { ...counts };
-  for (const name in sums) sums[name] += byName[name] ?? 0;
-  return sums;
-}
-
-const notInQueue: Refusal = {
-  code: "OUTCOME_DROPPED",
-  detail:
-    "The queue does not have the item. If its add was acknowledged, it has ended, and its " +
-    "outcome is no longer kept. Raise `retention` of the Demand to keep outcomes longer.",
-};
-
-const endedWithQueue: Refusal = {
-  code: "OUTCOME_DROPPED",
-  detail:
-    "The item has ended, and its outcome went with the last pod of its queue. Set " +
-    "spec.queue.dedicated to keep outcomes while no producer runs.",
-};
-
-const neverAdded: Refusal = {
-  code: "UNKNOWN_TICKET",
-  detail: "The queue has never had an item with this ticket.",
-};
-
-/** The refusal of a call that got no reply. */
-const noReply: Refusal = {
-  code: "DRAINING",
-  detail: "The caller disconnected, or the queue ended, before the answer.",
-};
-
-/** The same for an add whose item may outlive this host. `DRAINING` would deny that. */
-const uncommitted: Refusal = {
-  code: "QUEUE_AWAY",
-  detail: "The queue ended before it had answered the add. The item may exist. Repeat the add.",
-  retryAfterMs: 1_000,
-};

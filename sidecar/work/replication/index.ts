@@ -1,6 +1,7 @@
 /** One queue for a whole Demand. queue-pod.ts explains the protocol. */
 export type { PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";
-export { QueuePod, type QueuePodComponents } from "./queue-pod.ts";
+export type { QueuePodComponents } from "./pod-state.ts";
+export { QueuePod } from "./queue-pod.ts";
 export type {
   ReplicaHeader,
   ReplicaWrite,

@@ -73,11 +73,7 @@
  * This is Vertical Paxos with one backup: L. Lamport, D. Malkhi, L. Zhou, "Vertical Paxos and
  * Primary-Backup Replication", PODC 2009.
  */
-import type {
-  Changes,
-  PodMessage,
-  Term as TermMessage,
-} from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import type { Changes, PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import {
   isLaterTerm,
@@ -89,67 +85,31 @@ import {
 } from "../../terms/queue-term.ts";
 import { termFromMessage } from "../../terms/term-messages.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
-import type { WorkRefusal } from "../core/refusal.ts";
 import type { TicketParts } from "../core/ticket.ts";
 import { UncommittedEffects } from "../queue/uncommitted-effects.ts";
-import { Forwarder, type ForwarderComponents } from "./forwarder.ts";
-import type {
-  Outgoing,
-  PodMessageKind,
-  PrimaryInput,
-  QueuePodEffect,
-  QueuePodInput,
-} from "./pod-events.ts";
-import { termToMessage } from "./pod-messages.ts";
-import { Primary, type PrimaryEffect } from "./primary.ts";
+import { Forwarder } from "./forwarder.ts";
+import { ownTerm, takeAsGroupOfOne } from "./group-of-one.ts";
+import type { Outgoing, PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";
+import { PodOutbox } from "./pod-outbox.ts";
+import {
+  draining,
+  hasSamePrimary,
+  heartbeatMs,
+  maxPauseMs,
+  type Phase,
+  probeAfterMs,
+  type QueuePodComponents,
+} from "./pod-state.ts";
+import { Primary } from "./primary.ts";
 import { Replica } from "./replica.ts";
 import { ReplicaLog, type StoredReplica } from "./replica-log.ts";
-import { Spread, type SpreadComponents } from "./spread.ts";
+import { Spread } from "./spread.ts";
 import { patience, replacementWaitMs, Witnesses } from "./witnesses.ts";
-
-/** The period of heartbeats, probes and repeated requests for a term. */
-const heartbeatMs = 500;
-/** After this much silence of its partner, a pod probes the others. */
-const probeAfterMs = 2_000;
-/** The longest pause for a switchover. */
-const maxPauseMs = 2_000;
-
-const probe = { case: "probe", value: { $typeName: "spillway.queues.v1.Probe" } } as const;
-const alive = { case: "alive", value: { $typeName: "spillway.queues.v1.Alive" } } as const;
-
-const draining: WorkRefusal = {
-  code: "DRAINING",
-  detail: "This pod is shutting down and takes no more items. Add them at another pod.",
-};
-
-type Phase =
-  | { readonly name: "forwarder" }
-  /** `heardAtMs` is Infinity while the queue is quiescent. */
-  | { readonly name: "backup"; heardAtMs: number }
-  /** `hasPaused`: a switchover has timed out in this term, so the next requests need no pause. */
-  | { readonly name: "primary"; readonly primary: Primary; readonly hasPaused: boolean }
-  | {
-      readonly name: "switchingOver";
-      readonly primary: Primary;
-      readonly untilMs: number;
-      hasAsked?: boolean;
-      /** Bounded by the senders' credit and their limits on pending adds. */
-      readonly deferred: QueuePodInput[];
-    };
-
-export interface QueuePodComponents extends ForwarderComponents {
-  readonly self: Member;
-  /** No other pod takes part in the queue. @default false */
-  readonly isGroupOfOne?: boolean;
-  /** @default the pod has no other Demands */
-  readonly spread?: SpreadComponents | undefined;
-  /** Makes an empty queue with the current options, this `queueId` and the same `tickets`. */
-  readonly createQueue: (queueId: number) => DemandQueue;
-}
 
 /** Driven like a `DemandQueue`: a tick is `begin`, any number of `take` calls, and `finish`. */
 export class QueuePod {
   readonly #components: QueuePodComponents;
+  readonly #outbox: PodOutbox;
   readonly #forwarder: Forwarder;
   readonly #log: ReplicaLog | undefined;
   readonly #replica: Replica;
@@ -161,8 +121,6 @@ export class QueuePod {
   readonly #spread: Spread | undefined;
   #phase: Phase = { name: "forwarder" };
   #term: Term | undefined;
-  #termMessage: TermMessage | undefined;
-  #lastRequest: TermRequest | undefined;
   #stoppingSinceMs: number | undefined;
   #isDraining = false;
   /** The last part of the report, once this pod has left. */
@@ -174,16 +132,17 @@ export class QueuePod {
   #unansweredSinceMs = Infinity;
   /** Set while a primary sends changes here, because it may be about to propose this pod. */
   #filledUntilMs: number | undefined;
-  #effects: QueuePodEffect[] = [];
 
   /** @param stored what the pod's disk has. Absent if the queue is only in memory. */
   constructor(components: QueuePodComponents, stored?: StoredReplica) {
+    const { self } = components;
     this.#components = components;
+    this.#outbox = new PodOutbox(self.nodeId, (it, nowMs) => this.#receive(self, it, nowMs));
     this.#spread = components.spread && new Spread(components.spread);
-    this.#log = stored && new ReplicaLog(components.self, stored);
+    this.#log = stored && new ReplicaLog(self, stored);
     this.#replica = new Replica(this.#log, stored);
-    if (components.isGroupOfOne === true) this.#ownTerm = ownTerm(components.self, stored);
-    this.#forwarder = new Forwarder(components, (effect) => this.#effects.push(effect));
+    if (components.isGroupOfOne === true) this.#ownTerm = ownTerm(self, stored);
+    this.#forwarder = new Forwarder(components, (effect) => this.#outbox.push(effect));
   }
 
   get phase(): Phase["name"] {
@@ -238,7 +197,7 @@ export class QueuePod {
     if (phase.name === "forwarder") return nowMs - this.#unansweredSinceMs >= probeAfterMs;
     // The authority may not have heard that this pod was proposed, and give up the queue.
     if (phase.name === "backup" && nowMs - phase.heardAtMs >= probeAfterMs) return true;
-    return this.isStopping || this.#lastRequest !== undefined;
+    return this.isStopping || this.#outbox.hasRequested;
   }
 
   /**
@@ -318,8 +277,9 @@ export class QueuePod {
   }
 
   take(input: QueuePodInput, nowMs: number): void {
-    const ownQueue = this.#ownTerm && this.queue;
-    if (ownQueue !== undefined && this.#takeAsGroupOfOne(ownQueue, input, nowMs)) return;
+    const queue = this.#ownTerm && this.queue;
+    const own = queue && { queue, log: this.#log, outbox: this.#outbox };
+    if (own !== undefined && takeAsGroupOfOne(own, input, nowMs)) return;
     switch (input.type) {
       case "close":
         return;
@@ -343,7 +303,7 @@ export class QueuePod {
         this.#witnesses.setPods(input.pods, input.isPodStarting);
         this.#spread?.noticed(input, nowMs);
         this.#primary?.wake();
-        if (this.#haveMembersEnded !== hadEnded) this.#effects.push({ type: "reportChanged" });
+        if (this.#haveMembersEnded !== hadEnded) this.#outbox.push({ type: "reportChanged" });
         this.#learn(input.term, nowMs);
         this.#cancelSwitchover(nowMs);
         return;
@@ -357,12 +317,12 @@ export class QueuePod {
         this.#receive(input.from, input.message, nowMs);
         return;
       case "replicaWritten":
-        if (this.#isUnknownToDisk) this.#effects.push({ type: "reportChanged" });
+        if (this.#isUnknownToDisk) this.#outbox.push({ type: "reportChanged" });
         this.#log?.written(input, nowMs);
         return;
       case "stopping":
         this.#stoppingSinceMs ??= nowMs;
-        this.#effects.push({ type: "reportChanged" });
+        this.#outbox.push({ type: "reportChanged" });
         return;
       case "drain":
         // The queue itself goes on taking the adds of other pods.
@@ -377,18 +337,18 @@ export class QueuePod {
     const isHeartbeat = nowMs >= this.#heartbeatAtMs;
     if (isHeartbeat) {
       this.#heartbeatAtMs = nowMs + heartbeatMs;
-      this.#lastRequest = undefined;
+      this.#outbox.forgetRequest();
       this.#forwarder.expire(nowMs);
     }
     const term = this.#term;
     if (this.#ownTerm !== undefined) {
       this.#primary?.finish(nowMs);
-      this.#perform(this.#primary?.flush(nowMs) ?? [], nowMs);
+      this.#outbox.perform(this.#primary?.flush(nowMs) ?? [], nowMs);
     } else if (term !== undefined) {
       for (const value of this.#forwarder.flush()) {
         if (value.adds.length > 0)
           this.#unansweredSinceMs = Math.min(this.#unansweredSinceMs, nowMs);
-        this.#send(term.primary.nodeId, { case: "forward", value }, nowMs);
+        this.#outbox.send(term.primary.nodeId, { case: "forward", value }, nowMs);
       }
       const phase = this.#phase;
       if (phase.name === "backup") this.#watchPrimary(term, phase.heardAtMs, nowMs);
@@ -398,13 +358,11 @@ export class QueuePod {
     if (this.#isDraining) this.#leaveIfDone(nowMs);
     if (this.#log !== undefined) {
       const committed = { tick: 0, write: this.#log.finishedWrite };
-      this.#perform(this.#confirmations.release(committed), nowMs);
+      this.#outbox.perform(this.#confirmations.release(committed), nowMs);
       const write = this.#log.next(nowMs);
-      if (write !== undefined) this.#effects.push(write);
+      if (write !== undefined) this.#outbox.push(write);
     }
-    const effects = this.#effects;
-    this.#effects = [];
-    return effects;
+    return this.#outbox.take();
   }
 
   /** @returns when the next tick is due, or Infinity when idle. */
@@ -421,7 +379,7 @@ export class QueuePod {
 
   /** A disk fails by the clock, and a dedicated pod has only one Demand. */
   get #mayQuiesce(): boolean {
-    const isWaiting = this.#lastRequest !== undefined || this.#forwarder.pendingAdds > 0;
+    const isWaiting = this.#outbox.hasRequested || this.#forwarder.pendingAdds > 0;
     return !isWaiting && !this.isStopping && this.#log === undefined;
   }
 
@@ -461,30 +419,10 @@ export class QueuePod {
     const primary = this.#primary;
     if (!this.#isIdle && !(primary?.isAlone === true && this.#isFinished(nowMs))) return;
     this.#farewell = { hasLeft: true, deadItems: primary?.queue.snapshot(nowMs).counts.dead ?? 0 };
-    if (primary !== undefined) this.#turnAway(primary.open.channels, primary.open.calls);
+    if (primary !== undefined) this.#outbox.turnAway(primary.open.channels, primary.open.calls);
     this.#phase = { name: "forwarder" };
     this.#replica.drop();
-    this.#effects.push({ type: "reportChanged" });
-  }
-
-  /** @returns false if a group of one takes the input like any other primary. */
-  #takeAsGroupOfOne(queue: DemandQueue, input: QueuePodInput, nowMs: number): boolean {
-    if (input.type === "add") {
-      const { call, request, options } = input;
-      const refusal = this.#log?.admit(request.length, nowMs);
-      // The reply must not wait for that disk. Only a repeat may already have its item.
-      if (refusal === undefined) queue.take(input, nowMs);
-      else if (options.origin?.isRepeat === true) queue.take({ ...input, refusal }, nowMs);
-      else this.#effects.push({ type: "reply", call, reply: { kind: "refused", refusal } });
-    } else if (input.type === "acknowledgeTicket") {
-      queue.take({ type: "acknowledge", sequence: queue.sequenceOf(input.ticket) ?? 0 }, nowMs);
-    } else if (input.type === "addCancelled" || input.type === "drain" || input.type === "close") {
-      if (input.type === "close") this.#log?.close();
-      queue.take(input, nowMs);
-    } else {
-      return input.type === "watchUnacknowledged" || input.type === "podMessage";
-    }
-    return true;
+    this.#outbox.push({ type: "reportChanged" });
   }
 
   #takeForQueue(input: PrimaryInput, nowMs: number): void {
@@ -496,18 +434,8 @@ export class QueuePod {
     if (input.type === "message") this.#witnesses.heardWorker(nowMs);
     if (phase.name === "primary") phase.primary.take(input, nowMs);
     else if (phase.name === "switchingOver") phase.deferred.push(input);
-    else if (input.type === "channelOpened") this.#turnAway([input.channelId], []);
-    else if ("call" in input) this.#turnAway([], [input.call]);
-  }
-
-  #turnAway(channels: Iterable<number>, calls: Iterable<number>): void {
-    for (const channelId of channels) {
-      this.#effects.push({ type: "closeChannel", channelId, reason: "the pod is not the primary" });
-    }
-    const detail = "This pod is not the Demand's primary any more. Repeat the request.";
-    const refusal = { code: "QUEUE_AWAY", detail, retryAfterMs: 1_000 } as const;
-    const reply = { kind: "refused", refusal } as const;
-    for (const call of calls) this.#effects.push({ type: "reply", call, reply });
+    else if (input.type === "channelOpened") this.#outbox.turnAway([input.channelId], []);
+    else if ("call" in input) this.#outbox.turnAway([], [input.call]);
   }
 
   #connectionChanged(
@@ -521,7 +449,8 @@ export class QueuePod {
       this.#unansweredSinceMs = input.type === "podConnected" ? Infinity : nowMs;
     }
     if (nodeId === this.#term?.backup?.nodeId) this.#primary?.wake();
-    if (input.type === "podConnected") this.#perform(this.#primary?.resend(nodeId) ?? [], nowMs);
+    if (input.type === "podConnected")
+      this.#outbox.perform(this.#primary?.resend(nodeId) ?? [], nowMs);
     else if (input.only === "ours") return;
     else if (phase.name === "backup" && nodeId === this.#term?.primary.nodeId) {
       // The connection has borne the silence for longer, unless it was reset.
@@ -541,13 +470,13 @@ export class QueuePod {
     if (kind.case === "changes") this.#store(from, kind.value, nowMs);
     else if (kind.case === "confirmed") this.#primary?.confirm(from, kind.value, nowMs);
     else if (kind.case === "results") this.#forwarder.receive(kind.value, nowMs);
-    else if (kind.case === "probe") this.#send(from.nodeId, alive, nowMs);
+    else if (kind.case === "probe") this.#outbox.sendAlive(from.nodeId, nowMs);
     else if (kind.case !== "forward") return;
-    else if (!hasSamePrimary(message.term, this.#term)) this.#send(from.nodeId, alive, nowMs);
+    else if (!hasSamePrimary(message.term, this.#term)) this.#outbox.sendAlive(from.nodeId, nowMs);
     else if (phase.name === "primary") phase.primary.adds.take(from, kind.value, nowMs);
     else if (phase.name === "switchingOver")
       phase.deferred.push({ type: "podMessage", from, message });
-    else this.#send(from.nodeId, alive, nowMs);
+    else this.#outbox.sendAlive(from.nodeId, nowMs);
   }
 
   #store(from: Member, changes: Changes, nowMs: number): void {
@@ -556,7 +485,7 @@ export class QueuePod {
     const isFromPrimary =
       isSameMember(from, term.primary) && changes.version?.primarySince === term.primarySince;
     if (!isFromPrimary || this.#farewell !== undefined) {
-      this.#send(from.nodeId, alive, nowMs);
+      this.#outbox.sendAlive(from.nodeId, nowMs);
       return;
     }
     // The primary takes the silence for a refusal, and tries another pod.
@@ -568,15 +497,15 @@ export class QueuePod {
     this.#filledUntilMs = nowMs + 2 * heartbeatMs;
     const kind = { case: "confirmed", value } as const;
     const position = this.#log && { tick: 0, write: this.#log.lastWrite };
-    if (position === undefined) this.#send(from.nodeId, kind, nowMs);
+    if (position === undefined) this.#outbox.send(from.nodeId, kind, nowMs);
     else this.#confirmations.add([{ type: "sendToPod", to: from.nodeId, kind }], position);
     if (this.#phase.name === "backup") {
       this.#phase.heardAtMs = changes.isQuiescent ? Infinity : nowMs;
     } else if (changes.proposedIn === term.number) {
       this.#phase = { name: "backup", heardAtMs: nowMs };
-      this.#effects.push({ type: "reportChanged" });
+      this.#outbox.push({ type: "reportChanged" });
     } else if (!hadReplica && this.#replica.version !== undefined) {
-      this.#effects.push({ type: "reportChanged" });
+      this.#outbox.push({ type: "reportChanged" });
     }
   }
 
@@ -584,8 +513,8 @@ export class QueuePod {
     const before = this.#term;
     if (!isLaterTerm(term, before)) return;
     this.#term = term;
-    this.#termMessage = termToMessage(term);
-    this.#effects.push({ type: "reportChanged" });
+    this.#outbox.setTerm(term);
+    this.#outbox.push({ type: "reportChanged" });
     const { self } = this.#components;
     const phase = this.#phase;
     const isSamePrimary = hasSamePrimary(term, before);
@@ -634,7 +563,7 @@ export class QueuePod {
     const version = { primarySince, tick: name === "switchingOver" ? tick : tick + 1 };
     primary.writeChanges(primary.queue.takeChanges(), version, nowMs);
     this.#replica.copy(primary.queue, { queueId: last.queueId, version }, nowMs);
-    this.#turnAway(primary.open.channels, primary.open.calls);
+    this.#outbox.turnAway(primary.open.channels, primary.open.calls);
   }
 
   /** The backup may be stopping too. Once the authority was asked, it may still agree. */
@@ -670,7 +599,7 @@ export class QueuePod {
     if (phase.name === "primary" && isHeartbeat) primary.move = this.#spread?.plan(after, nowMs);
     const change = primary.reviewBackups(nowMs, this.#isFinished(nowMs));
     const heartbeat = isHeartbeat ? { isQuiescent: this.#mayQuiesce } : undefined;
-    this.#perform(primary.flush(nowMs, heartbeat), nowMs);
+    this.#outbox.perform(primary.flush(nowMs, heartbeat), nowMs);
     if (change !== undefined) this.#request({ after, primary: self, backup: change.backup });
     const successor = this.#wantsSwitchover(after, nowMs) ? primary.successor(nowMs) : undefined;
     if (successor === undefined) return;
@@ -694,52 +623,10 @@ export class QueuePod {
     const phase = this.#phase;
     const sinceMs = phase.name === "backup" ? phase.heardAtMs : this.#primary?.silentSinceMs;
     if (nowMs - (sinceMs ?? Infinity) < probeAfterMs) return;
-    for (const { nodeId, state } of this.#witnesses.pods) {
-      const isOther = nodeId !== this.#components.self.nodeId;
-      if (isOther && state !== "ended") this.#send(nodeId, probe, nowMs);
-    }
+    this.#outbox.probe(this.#witnesses.pods, nowMs);
   }
 
-  /** Sends a request at once if it is new, and otherwise once for each heartbeat. */
   #request(request: TermRequest): void {
-    if (this.#isUnknownToDisk) return;
-    const last = this.#lastRequest;
-    const isRepeat =
-      last?.after === request.after &&
-      isSameMember(last.primary, request.primary) &&
-      isSameMember(last.backup, request.backup);
-    this.#lastRequest = request;
-    if (!isRepeat) this.#effects.push({ type: "requestTerm", request });
+    if (!this.#isUnknownToDisk) this.#outbox.request(request);
   }
-
-  #perform(effects: readonly PrimaryEffect[], nowMs: number): void {
-    for (const effect of effects) {
-      if (effect.type === "sendToPod") this.#send(effect.to, effect.kind, nowMs);
-      else this.#effects.push(effect);
-    }
-  }
-
-  /** The primary's own adds take the same path as all others, but without a connection. */
-  #send(to: NodeId, kind: PodMessageKind, nowMs: number): void {
-    const { self } = this.#components;
-    const $typeName = "spillway.queues.v1.PodMessage";
-    const message = { $typeName, term: this.#termMessage, kind } as const;
-    if (to === self.nodeId) this.#receive(self, message, nowMs);
-    else this.#effects.push({ type: "sendToPod", to, message });
-  }
-}
-
-type Primacy = Pick<Term, "queueId" | "primarySince">;
-
-function hasSamePrimary(one: Primacy | undefined, other: Primacy | undefined): boolean {
-  return one?.primarySince === other?.primarySince && one?.queueId === other?.queueId;
-}
-
-/** The term of a group of one. The queue retains its id unless its disk is new or damaged. */
-function ownTerm(primary: Member, stored: StoredReplica | undefined): Term {
-  const { queueId: storedId = 0, version } = stored?.state ?? {};
-  const isIntact = storedId > 0 && stored?.writers.length !== 0;
-  const queueId = isIntact ? storedId : Math.max(primary.incarnation, storedId + 1);
-  const number = (version?.primarySince ?? 0) + 1;
-  return { number, queueId, primary, primarySince: number, backup: undefined };
 }

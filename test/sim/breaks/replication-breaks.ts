@@ -31,7 +31,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
         const kind = { case: "confirmed", value: { primarySince, stream, index } };
         kind.value.$typeName = "spillway.queues.v1.Confirmed";
         const $typeName = "spillway.queues.v1.PodMessage";
-        this.#effects.push({ type: "sendToPod", to: from.nodeId, message: { $typeName, kind } });
+        this.#outbox.push({ type: "sendToPod", to: from.nodeId, message: { $typeName, kind } });
         return;
       }`,
   },
@@ -154,7 +154,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     name: "switchover-waits-for-the-operator",
     checker: "wait",
     firstSeed: 276,
-    file: `${folder}queue-pod.ts`,
+    file: `${folder}pod-state.ts`,
     from: "const maxPauseMs = 2_000;",
     to: "const maxPauseMs = Infinity;",
   },

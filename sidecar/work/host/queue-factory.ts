@@ -1,0 +1,93 @@
+/** Makes the disk, the `QueuePod` and the queues of one `DemandHost`. */
+import { nextCronEpochMs } from "../../../runtime/calendar.ts";
+import { compareContracts } from "../../contract/contract-difference.ts";
+import type { Term } from "../../terms/queue-term.ts";
+import type { Tickets } from "../core/ticket.ts";
+import { DemandQueue } from "../queue/demand-queue.ts";
+import { QueuePod, type QueuePodComponents, type StoredReplica } from "../replication/index.ts";
+import { validatePayload } from "./contracts.ts";
+import type { HostComponents } from "./host-components.ts";
+import { LogSlots } from "./log-slots.ts";
+import type { PreparedDemand } from "./work-options.ts";
+
+/** The parts of a pod that its host supplies. */
+interface HostParts extends Pick<QueuePodComponents, "createQueue"> {
+  readonly terms: () => readonly Term[];
+}
+
+export class QueueFactory {
+  readonly #components: HostComponents;
+  readonly #prepared: () => PreparedDemand;
+  readonly #isReplicated: boolean;
+  #pod: QueuePod | undefined;
+  #issuer: { readonly queueId: number; readonly tickets: Tickets } | undefined;
+
+  /** @param prepared returns the Demand's current configuration. */
+  constructor(components: HostComponents, prepared: () => PreparedDemand) {
+    this.#components = components;
+    this.#prepared = prepared;
+    this.#isReplicated = prepared().options.queue.durability === "replicated";
+  }
+
+  /** The issuer of tickets for the queue of the pod's term. */
+  get tickets(): Tickets {
+    const queueId = this.#pod?.term?.queueId ?? 0;
+    if (this.#issuer?.queueId !== queueId) {
+      const tickets = this.#components.tickets.of(this.#prepared().name, queueId);
+      this.#issuer = { queueId, tickets };
+    }
+    return this.#issuer.tickets;
+  }
+
+  openDisk(): LogSlots | undefined {
+    const { openStore, isPersistent = false } = this.#components;
+    const { name, options } = this.#prepared();
+    const { durability, dedicated } = options.queue;
+    // The producers of a dedicated queue are never sent a replica, and usually have no claim.
+    const hasDisk = durability === "disk" || (dedicated?.storage !== undefined && isPersistent);
+    const store = hasDisk ? openStore?.() : undefined;
+    const uid = (): string => this.#prepared().uid ?? "";
+    const demand = { name, uid, isGroupOfOne: !this.#isReplicated };
+    return store && new LogSlots(demand, { ...this.#components, store });
+  }
+
+  createPod({ terms, createQueue }: HostParts, stored: StoredReplica | undefined): QueuePod {
+    const { self, random } = this.#components;
+    const tickets = (): Tickets => this.tickets;
+    const components = {
+      self: { nodeId: self.nodeId, incarnation: self.incarnation },
+      random,
+      isGroupOfOne: !this.#isReplicated,
+      spread: { demand: this.#prepared().name, terms },
+      options: () => this.#prepared().options,
+      createQueue,
+      get tickets() {
+        return tickets();
+      },
+    };
+    this.#pod = new QueuePod(components, stored);
+    return this.#pod;
+  }
+
+  createQueue(queueId: number): DemandQueue {
+    const { name, contract, options } = this.#prepared();
+    const { self, random, wallClock } = this.#components;
+    const calendar = { nowEpochMs: () => wallClock.nowEpochMs(), nextEpochMs: nextCronEpochMs };
+    // Read on each call, because the contract of a running Demand can change.
+    const resolved = () => this.#prepared().contract.resolved;
+    return new DemandQueue(
+      { name, contract: contract.work, options },
+      {
+        self,
+        random,
+        tickets: this.tickets,
+        ...(this.#isReplicated && { queueId }),
+        // The stand-in runs no schedules.
+        ...(queueId > 0 && { calendar }),
+        results: { check: (result) => validatePayload(resolved().response, result) },
+        compareContracts,
+        digestOf: (request) => resolved().request.digest(request),
+      },
+    );
+  }
+}

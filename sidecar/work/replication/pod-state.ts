@@ -1,0 +1,51 @@
+/** The phases of a `QueuePod`, which queue-pod.ts explains, its times and its components. */
+import type { Member, Term } from "../../terms/queue-term.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
+import type { DemandQueue } from "../queue/demand-queue.ts";
+import type { ForwarderComponents } from "./forwarder.ts";
+import type { QueuePodInput } from "./pod-events.ts";
+import type { Primary } from "./primary.ts";
+import type { SpreadComponents } from "./spread.ts";
+
+/** The period of heartbeats, probes and repeated requests for a term. */
+export const heartbeatMs = 500;
+/** After this much silence of its partner, a pod probes the others. */
+export const probeAfterMs = 2_000;
+/** The longest pause for a switchover. */
+export const maxPauseMs = 2_000;
+
+export const draining: WorkRefusal = {
+  code: "DRAINING",
+  detail: "This pod is shutting down and takes no more items. Add them at another pod.",
+};
+
+export type Phase =
+  | { readonly name: "forwarder" }
+  /** `heardAtMs` is Infinity while the queue is quiescent. */
+  | { readonly name: "backup"; heardAtMs: number }
+  /** `hasPaused`: a switchover has timed out in this term, so the next requests need no pause. */
+  | { readonly name: "primary"; readonly primary: Primary; readonly hasPaused: boolean }
+  | {
+      readonly name: "switchingOver";
+      readonly primary: Primary;
+      readonly untilMs: number;
+      hasAsked?: boolean;
+      /** Bounded by the senders' credit and their limits on pending adds. */
+      readonly deferred: QueuePodInput[];
+    };
+
+export interface QueuePodComponents extends ForwarderComponents {
+  readonly self: Member;
+  /** No other pod takes part in the queue. @default false */
+  readonly isGroupOfOne?: boolean;
+  /** @default the pod has no other Demands */
+  readonly spread?: SpreadComponents | undefined;
+  /** Makes an empty queue with the current options, this `queueId` and the same `tickets`. */
+  readonly createQueue: (queueId: number) => DemandQueue;
+}
+
+type Primacy = Pick<Term, "queueId" | "primarySince">;
+
+export function hasSamePrimary(one: Primacy | undefined, other: Primacy | undefined): boolean {
+  return one?.primarySince === other?.primarySince && one?.queueId === other?.queueId;
+}
