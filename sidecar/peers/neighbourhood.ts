@@ -67,6 +67,11 @@ const permanentFailures: ReadonlySet<TransportErrorCode> = new Set([
   "LIMIT_EXCEEDED",
 ]);
 
+/** Longer than a report interval, so the operator can tell if it has heard the peer meanwhile. */
+const unreachableAfterMs = 15_000;
+/** A wanted node is dialled more often than this, so an older failure proves nothing. */
+const forgetFailureAfterMs = 30_000;
+
 /** The neighbours, dials and connections of one node. */
 export class Neighbourhood {
   readonly channels: Channels;
@@ -78,6 +83,8 @@ export class Neighbourhood {
   readonly #dialler: EnginePump<DiallerInput, DiallerEffect>;
   readonly #connections = new Map<NodeId, PeerConnection>();
   readonly #whyNotConnected = new Map<NodeId, string>();
+  /** The first and the last of the dials that have got no response since the last connection. */
+  readonly #failedDials = new Map<NodeId, { readonly firstMs: number; readonly lastMs: number }>();
   /** A dial may resolve to a connection that the peer dialled, which is already attached. */
   readonly #attached = new WeakSet<PeerConnection>();
   #ownAnnouncement: Uint8Array | undefined;
@@ -144,6 +151,14 @@ export class Neighbourhood {
     return [...this.#connections.values()];
   }
 
+  /** The nodes to which every dial has failed for a while, because it was reset or dropped. */
+  unreachable(): NodeId[] {
+    const nowMs = this.#components.clock.nowMs();
+    return [...this.#failedDials].flatMap(([nodeId, { firstMs, lastMs }]) =>
+      lastMs - firstMs >= unreachableAfterMs && nowMs - lastMs < forgetFailureAfterMs ? nodeId : [],
+    );
+  }
+
   /** Sets the nodes that a service wants connections to. One service is enough to keep one open. */
   want(service: string, nodeIds: ReadonlySet<NodeId>): void {
     this.#wantedByService.set(service, nodeIds);
@@ -204,6 +219,7 @@ export class Neighbourhood {
         break;
       case "vanished":
         this.#whyNotConnected.delete(effect.nodeId);
+        this.#failedDials.delete(effect.nodeId);
         this.#dialler.handle({ type: "neighbourGone", nodeId: effect.nodeId });
         this.#observer?.("neighbourGone", effect.nodeId);
         this.#events?.demandsChanged();
@@ -247,6 +263,7 @@ export class Neighbourhood {
         "cannot connect to another sidecar",
       );
       this.#recordFailure(nodeId, reason);
+      if (code === "DIAL_FAILED") this.#recordFailedDial(nodeId);
       this.#dialler.handle({ type: "dialFailed", nodeId, refused: permanentFailures.has(code) });
       this.#events?.dialFailed(nodeId);
       this.#observer?.("dialFailed", nodeId);
@@ -260,6 +277,7 @@ export class Neighbourhood {
     this.#attached.add(connection);
     const { nodeId, incarnation } = connection.peer;
     this.#whyNotConnected.delete(nodeId);
+    this.#failedDials.delete(nodeId);
     this.#neighbours.handle({ type: "connectionOpened", nodeId, incarnation });
     this.#dialler.handle({ type: "connectionOpened", nodeId, dialled: connection.dialled });
     // Attach first, so that channels learn of a close before the dialler reacts to it.
@@ -305,6 +323,14 @@ export class Neighbourhood {
   /** Only for listed nodes, so that the entry is deleted when the node vanishes. */
   #recordFailure(nodeId: NodeId, reason: string): void {
     if (this.#list.neighbour(nodeId) !== undefined) this.#whyNotConnected.set(nodeId, reason);
+  }
+
+  #recordFailedDial(nodeId: NodeId): void {
+    if (this.#list.neighbour(nodeId) === undefined || this.#connections.has(nodeId)) return;
+    const lastMs = this.#components.clock.nowMs();
+    const known = this.#failedDials.get(nodeId);
+    const isRecent = known !== undefined && lastMs - known.lastMs < forgetFailureAfterMs;
+    this.#failedDials.set(nodeId, { firstMs: isRecent ? known.firstMs : lastMs, lastMs });
   }
 
   #closeIdle(nodeId: NodeId): void {

@@ -93,7 +93,9 @@ export function checkReport(report: Report): Problem {
     ) ??
     firstProblem(tiers, (it) => resourceProblem("tiers", it.resource)) ??
     firstProblem(tiers, (it) => tooLong("tiers.unknown_format", it.unknownFormat, 256)) ??
+    tooMany("unreachable_nodes", report.unreachableNodes, 64) ??
     nodesProblem([
+      ...report.unreachableNodes,
       ...demands.flatMap((it) => it.connectedProviders),
       ...capabilities.flatMap((it) => it.joinedNodes),
     ]) ??
@@ -231,11 +233,9 @@ function resourceProblem(field: string, resource: ResourceVersion | undefined): 
 function nodesProblem(nodeIds: readonly string[]): Problem {
   const distinct = [...new Set(nodeIds)];
   return (
-    tooMany("connected_providers and joined_nodes", distinct, controlLimits.maxPeers) ??
+    tooMany("the set of all node ids", distinct, controlLimits.maxPeers) ??
     firstProblem(distinct, (it) =>
-      nodePattern.test(it)
-        ? undefined
-        : "connected_providers or joined_nodes holds something that is not a node id",
+      nodePattern.test(it) ? undefined : "a list of node ids holds something that is not a node id",
     )
   );
 }

@@ -57,6 +57,7 @@ export function usedReport(report: Report): Report {
     draining,
     multicast,
     peerAddress,
+    unreachableNodes: shared(report.unreachableNodes),
   });
 }
 

@@ -344,7 +344,10 @@ export class DemandHost implements ChannelHandler {
       primary: term.primary.nodeId,
       ...(term.backup && { backup: term.backup.nodeId }),
     };
-    if (phase === "backup" || phase === "forwarder") return { role: phase, ...pair };
+    if (phase === "backup" || phase === "forwarder") {
+      const ms = this.podChannels.disconnectedMs;
+      return { role: phase, ...pair, ...(ms !== undefined && { disconnectedSeconds: ms / 1_000 }) };
+    }
     const { self, clock } = this.#components;
     const isRedundant = this.#pod.isRedundant(clock.nowMs());
     const countsFrom = self.nodeId;

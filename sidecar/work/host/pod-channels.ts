@@ -21,7 +21,10 @@ const sweepPeriodMs = 15_000;
 
 const malformed = "a message of a replicated queue cannot be read";
 
-type Components = Pick<HostComponents, "self" | "channels" | "neighbourhood" | "timers" | "logger">;
+type Components = Pick<
+  HostComponents,
+  "self" | "channels" | "neighbourhood" | "clock" | "timers" | "logger"
+>;
 
 /** A channel that another pod has opened. */
 export interface AcceptedChannel {
@@ -38,6 +41,8 @@ export class PodChannels {
   readonly #accepted = new Map<NodeId, AcceptedChannel>();
   #primary: NodeId | undefined;
   #backup: NodeId | undefined;
+  /** When the primary was named, or the channel to it was last lost. */
+  #disconnectedAtMs = 0;
   #cancelSweep: (() => void) | undefined;
 
   constructor(demand: string, components: Components, take: (input: QueuePodInput) => void) {
@@ -46,8 +51,16 @@ export class PodChannels {
     this.#take = take;
   }
 
+  /** For how long there has been no channel to the primary. Undefined if none is missing. */
+  get disconnectedMs(): number | undefined {
+    const channel = this.#opened.get(this.#primary ?? "")?.channel;
+    if (channel === undefined || channel.isOpen) return undefined;
+    return this.#components.clock.nowMs() - this.#disconnectedAtMs;
+  }
+
   /** Keeps channels to both open, so that a failover does not wait for a connection. */
   setPair(primary: NodeId, backup: NodeId | undefined): void {
+    if (primary !== this.#primary) this.#disconnectedAtMs = this.#components.clock.nowMs();
     this.#primary = primary;
     this.#backup = backup;
     for (const nodeId of [primary, backup]) {
@@ -120,7 +133,10 @@ export class PodChannels {
         message: (bytes) => {
           if (!this.#receive(from, bytes)) channel.refuse(malformed);
         },
-        lost: () => this.#take({ type: "podDisconnected", nodeId, only: "ours" }),
+        lost: () => {
+          if (nodeId === this.#primary) this.#disconnectedAtMs = this.#components.clock.nowMs();
+          this.#take({ type: "podDisconnected", nodeId, only: "ours" });
+        },
       },
       this.#components,
     );

@@ -116,7 +116,8 @@ const demandSchema = {
         "Only with `durability: Replicated`: this pod's role, and the term with its primary and " +
         "backup. `isRedundant`: the backup has every acknowledged change. `isStalled`: the " +
         "primary waits for a silent backup. `countsFrom` names the primary that the numbers of " +
-        "this response are from.",
+        "this response are from. `disconnectedSeconds`: for how long this pod has had no " +
+        "connection to the primary.",
       required: ["role"],
       properties: {
         role: { type: "string", enum: ["primary", "backup", "forwarder"] },
@@ -126,6 +127,7 @@ const demandSchema = {
         isRedundant: { type: "boolean" },
         isStalled: { type: "boolean" },
         countsFrom: text,
+        disconnectedSeconds: number,
       },
     },
     isStopping: {

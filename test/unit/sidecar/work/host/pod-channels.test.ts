@@ -76,3 +76,33 @@ test("an idle queue keeps its term when the connection of its pair is reset", as
   await pods.cluster.time.elapse(20_000);
   expect(pods.cluster.authority.termOf("echo")).toEqual(term);
 });
+
+test("a pod says for how long it has had no connection to the primary", async () => {
+  const pods = await ReplicatedPods.start();
+  const [primary, forwarder] = [pods.role("primary"), pods.role("forwarder")];
+  const seconds = ({ work }: typeof primary) => work.demands()[0]?.replication?.disconnectedSeconds;
+  expect(pods.all.map(seconds)).toEqual([undefined, undefined, undefined]);
+  pods.cluster.network.halfOpen(primary.nodeId, forwarder.nodeId);
+  await pods.cluster.time.elapse(40_000);
+  expect(seconds(forwarder)).toBeGreaterThan(30);
+  expect(seconds(forwarder)).toBeLessThan(40);
+  pods.cluster.network.heal(primary.nodeId, forwarder.nodeId);
+  await pods.cluster.time.elapse(15_000);
+  expect(seconds(forwarder)).toBeUndefined();
+});
+
+test("a producer and a worker name a primary that they have long been unable to dial", async () => {
+  const pods = await ReplicatedPods.start();
+  await pods.add(pods.role("forwarder"));
+  const { nodeId } = pods.role("primary");
+  const others = [pods.role("forwarder"), await pods.worker()];
+  const named = () => others.map(({ node }) => node.neighbourhood.unreachable().includes(nodeId));
+  for (const it of others) pods.cluster.network.halfOpen(nodeId, it.nodeId);
+  await pods.cluster.time.elapse(14_000);
+  expect(named()).toEqual([false, false]);
+  await pods.cluster.time.elapse(30_000);
+  expect(named()).toEqual([true, true]);
+  for (const it of others) pods.cluster.network.heal(nodeId, it.nodeId);
+  await pods.cluster.time.elapse(15_000);
+  expect(named()).toEqual([false, false]);
+});
