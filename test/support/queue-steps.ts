@@ -2,7 +2,8 @@
 import fc from "fast-check";
 import type { Lease } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { AddOptions } from "../../sidecar/work/queue/demand-events.ts";
-import type { DemandQueue } from "../../sidecar/work/queue/demand-queue.ts";
+import type { DemandQueue, QueueNumbers } from "../../sidecar/work/queue/demand-queue.ts";
+import type { RestoredRecord } from "../../sidecar/work/items/state-records.ts";
 import type { ItemState } from "../../sidecar/work/core/item.ts";
 import { DemandRig, type RigProvider } from "./demand-rig.ts";
 import type { PartialDemandOptions } from "./engine-options.ts";
@@ -40,10 +41,20 @@ export function recordsOf(queue: DemandQueue, nowMs: number) {
     });
 }
 
+/** Takes all steps of a restore. */
+export function restoreAtOnce(
+  { queue, nowMs }: DemandRig,
+  records: readonly RestoredRecord[],
+  numbers: QueueNumbers,
+): void {
+  Array.from(queue.restore(records, numbers, nowMs));
+  queue.resume(nowMs);
+}
+
 /** Lets a new queue continue another one under the same numbers, as the next primary does. */
 export function restoreQueue({ queue, nowMs }: DemandRig, to: DemandRig): DemandRig {
   to.nowMs = Math.max(to.nowMs, nowMs);
-  to.queue.restore(recordsOf(queue, nowMs), queue.numbers, to.nowMs);
+  restoreAtOnce(to, recordsOf(queue, nowMs), queue.numbers);
   to.queue.advance(to.nowMs);
   return to;
 }

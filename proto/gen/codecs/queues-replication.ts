@@ -8,6 +8,7 @@ export const podMessageCodec = new Codec(writePodMessage, readPodMessage);
 
 export function writePodMessage(to: WireWriter, it: Init<pb.PodMessage>): number {
   const end = to.size;
+  if (it.kind?.case === "restoring") to.uint32(66, writeRestoring(to, it.kind.value));
   if (it.kind?.case === "results") to.uint32(58, writeResults(to, it.kind.value));
   if (it.kind?.case === "forward") to.uint32(50, writeForward(to, it.kind.value));
   if (it.kind?.case === "alive") to.uint32(42, writeAlive(to, it.kind.value));
@@ -29,6 +30,7 @@ export function readPodMessage(from: WireReader, end: number): pb.PodMessage {
     case 42: it.kind = { case: "alive", value: readAlive(from, from.end()) }; break;
     case 50: it.kind = { case: "forward", value: readForward(from, from.end()) }; break;
     case 58: it.kind = { case: "results", value: readResults(from, from.end()) }; break;
+    case 66: it.kind = { case: "restoring", value: readRestoring(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -168,6 +170,20 @@ export function writeAlive(to: WireWriter, _: Init<pb.Alive>): number {
 export function readAlive(from: WireReader, end: number): pb.Alive {
   from.count(0);
   const it: pb.Alive = { $typeName: "spillway.queues.v1.Alive" };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeRestoring(to: WireWriter, _: Init<pb.Restoring>): number {
+  const end = to.size;
+  return to.size - end;
+}
+
+export function readRestoring(from: WireReader, end: number): pb.Restoring {
+  from.count(0);
+  const it: pb.Restoring = { $typeName: "spillway.queues.v1.Restoring" };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     default: from.skip(tag);
   }

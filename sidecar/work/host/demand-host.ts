@@ -88,6 +88,7 @@ export class DemandHost implements ChannelHandler {
   #prepared: PreparedDemand;
   /** The term as of the last tick. */
   #lastTerm: Term | undefined;
+  #wasPrimary = false;
   /** An empty queue, which a pod shows while it is not the primary. */
   #standIn: DemandQueue | undefined;
   #removedUntilMs = Infinity;
@@ -344,6 +345,8 @@ export class DemandHost implements ChannelHandler {
       primary: term.primary.nodeId,
       ...(term.backup && { backup: term.backup.nodeId }),
     };
+    // It has no counts yet, and those of a primary would say that the queue is empty.
+    if (phase === "restoring") return { role: "backup", ...pair };
     if (phase === "backup" || phase === "forwarder") {
       const ms = this.podChannels.disconnectedMs;
       return { role: phase, ...pair, ...(ms !== undefined && { disconnectedSeconds: ms / 1_000 }) };
@@ -610,7 +613,12 @@ export class DemandHost implements ChannelHandler {
     if (term === undefined) return;
     this.#lastTerm = term;
     this.#earlierTotals.follow(queue, clock.nowMs());
-    if (term === before) return;
+    const hasRestored = queue !== undefined && !this.#wasPrimary;
+    this.#wasPrimary = queue !== undefined;
+    if (term === before) {
+      if (hasRestored) this.#events.primaryChanged();
+      return;
+    }
     this.podChannels.setPair(term.primary.nodeId, term.backup?.nodeId);
     const { role, primary, backup } = this.replication() ?? {};
     const fields = { demand: this.name, term: term.number, role, primary, backup };

@@ -67,7 +67,7 @@ import {
   reviewAdmissions,
   sendLeaseDuration,
 } from "./provider-admission.ts";
-import { addContinuation, restoreRecords } from "./restore.ts";
+import { addContinuation, renewLeases, restoreRecords } from "./restore.ts";
 import type { RestoredRecord } from "../items/state-records.ts";
 import type { Age } from "../items/age-index.ts";
 import { DemandCalls } from "./demand-calls.ts";
@@ -322,8 +322,9 @@ export class DemandQueue {
   /** Sequences of all records: items, detached receipts and state records. */
   sequences(): number[] {
     const { store } = this.#state;
-    const items = [...store.all()].map(({ sequence }) => sequence);
-    return [...items, ...store.receipts.detached, ...store.records.sequences()];
+    const items: number[] = [];
+    for (const { sequence } of store.all()) items.push(sequence);
+    return items.concat([...store.receipts.detached], [...store.records.sequences()]);
   }
 
   /** The record with this sequence, of any kind. Undefined if it does not exist any more. */
@@ -343,16 +344,27 @@ export class DemandQueue {
     return { lastSequence: this.#state.tickets.last, lastOutcome: this.#state.store.lastOutcome };
   }
 
-  /** Continues a queue from its replica. Call this once, before the first tick. */
-  restore(records: readonly RestoredRecord[], numbers: QueueNumbers, nowMs: number): void {
-    const { tickets, store } = this.#state;
-    tickets.skip(numbers.lastSequence);
-    for (const { sequence } of records) tickets.skip(sequence);
-    restoreRecords(this.#state, records, nowMs);
-    store.skipOutcomes(numbers.lastOutcome);
+  /**
+   * Continues a queue from its replica, in steps of one record. Take all steps and call `resume`
+   * before the first tick. Between two steps, the queue can only give its records back.
+   * @returns for each step the sequence of the record that the queue has taken over, if any.
+   */
+  *restore(
+    records: Iterable<RestoredRecord>,
+    numbers: QueueNumbers,
+    nowMs: number,
+  ): Generator<number | undefined, void> {
+    this.#state.tickets.skip(numbers.lastSequence);
+    yield* restoreRecords(this.#state, records, nowMs);
+    this.#state.store.skipOutcomes(numbers.lastOutcome);
+  }
+
+  /** Ends a restore. Leases and rate limits count from now. */
+  resume(nowMs: number): void {
+    renewLeases(this.#state, nowMs);
     this.markStalled(nowMs);
     // The previous primary may just have used the tokens of the rate limits.
-    store.limiter.dropTokens(nowMs);
+    this.#state.store.limiter.dropTokens(nowMs);
   }
 
   /**

@@ -3,6 +3,7 @@ import type {
   Item as ItemRecord,
   RunningLease,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import type { DemandState } from "./demand-state.ts";
 import {
   type DemandProvider,
@@ -20,28 +21,66 @@ import type { RestoredRecord } from "../items/state-records.ts";
 
 const endStates: readonly EndState[] = ["done", "dead", "cancelled", "expired"];
 
-/** Restores open items by position, and then the outcomes by number. */
-export function restoreRecords(
+interface Waiting {
+  readonly restored: RestoredRecord;
+  heapIndex: number;
+}
+
+/** Open items come by position, and then the outcomes by number. */
+function isBefore({ restored: one }: Waiting, { restored: other }: Waiting): boolean {
+  const byOutcome = (one.record.outcomeNumber ?? 0) - (other.record.outcomeNumber ?? 0);
+  const byPosition = one.record.position - other.record.position;
+  return (byOutcome || byPosition || one.sequence - other.sequence) < 0;
+}
+
+/** See `DemandQueue.restore`. It sorts with a heap, because that can pause after each record. */
+export function* restoreRecords(
   state: DemandState,
-  records: readonly RestoredRecord[],
+  records: Iterable<RestoredRecord>,
   nowMs: number,
-): void {
-  const { store, schedules } = state;
-  const ordered = records.toSorted(
-    ({ record: one }, { record: other }) =>
-      (one.outcomeNumber ?? 0) - (other.outcomeNumber ?? 0) || one.position - other.position,
-  );
-  for (const restored of ordered) {
-    const { record } = restored;
+): Generator<number | undefined, void> {
+  const { store, schedules, tickets } = state;
+  const waiting = new IndexedHeap<Waiting>({
+    before: isBefore,
+    indexOf: (it) => it.heapIndex,
+    setIndex: (it, index) => {
+      it.heapIndex = index;
+    },
+  });
+  for (const restored of records) {
+    tickets.skip(restored.sequence);
+    waiting.put({ restored, heapIndex: -1 });
+    yield undefined;
+  }
+  const held: Item[] = [];
+  for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
+    const { restored } = next;
+    const { record, sequence } = restored;
     if (record.state === "hold") store.limiter.restoreHold(restored);
     else if (record.state === "key") store.retainedKeys.restore(restored);
     else if (record.state === "schedule") schedules.restore(restored);
     else restoreItem(state, restored, nowMs);
+    const item = store.get(sequence);
+    if (item instanceof Item && item.holds > 0 && item.state === "ready") held.push(item);
+    yield sequence;
   }
   // A hold changes no position, because ordering keys follow those.
-  const held = [...store.all()].filter((it) => it instanceof Item).filter((it) => it.holds > 0);
-  held.sort((one, other) => one.readySinceMs - other.readySinceMs);
-  for (const item of held) if (item.state === "ready") store.moveToBack(item);
+  for (const item of held.sort((one, other) => one.readySinceMs - other.readySinceMs)) {
+    store.moveToBack(item);
+    yield undefined;
+  }
+}
+
+/** Lets each restored lease last a whole duration from now, however long the restore has taken. */
+export function renewLeases({ store, options }: DemandState, nowMs: number): void {
+  const { durationMs, progressTimeoutMs = Infinity } = options.lease;
+  const leased = store.olderThan("leased", { createdAtMs: Infinity, sequence: 0 });
+  for (let item = leased.next().value; item !== undefined; item = leased.next().value) {
+    if (!(item instanceof Item) || item.lease === undefined) continue;
+    item.lease.untilMs = nowMs + durationMs;
+    if (item.lease.startedAtMs !== undefined)
+      item.lease.progressUntilMs = nowMs + progressTimeoutMs;
+  }
 }
 
 function restoreItem(state: DemandState, restored: RestoredRecord, nowMs: number): void {

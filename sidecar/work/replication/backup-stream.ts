@@ -26,6 +26,9 @@ const maxInFlightBytes = 2_097_152;
  */
 const maxInFlightMessages = 2;
 
+/** A fill must not block the primary. Each confirmation causes another tick, which sends more. */
+const maxMessagesPerTick = 2;
+
 /** The size of a record without its payloads and error strings. */
 const recordOverheadBytes = 200;
 /** The maximum UTF-8 size of one UTF-16 code unit. */
@@ -129,6 +132,7 @@ export class BackupStream {
   ): Changes[] {
     const first = this.#inFlight.length;
     while (this.#unsent.size > 0 && this.#inFlightBytes < maxInFlightBytes) {
+      if (this.#inFlight.length - first >= maxMessagesPerTick) break;
       const isFull = this.#unsent.size >= messageLimits.records;
       if (this.#batches.size >= maxInFlightMessages && !isFull) break;
       const { records, bytes } = this.#takeBatch(queue, nowMs);

@@ -25,6 +25,9 @@ const noReceipt: WorkRefusal = { code: "INVALID_ARGUMENT", detail: "The add has 
 /** The most that the strings of a refusal or an error outcome can take. */
 const maxErrorBytes = 65_536;
 
+/** A new primary may be sent the tickets of all its items at once, so it takes them in slices. */
+const watchListsPerTick = 4;
+
 /** A pod that adds, in one round. */
 interface Sender {
   readonly nodeId: NodeId;
@@ -54,6 +57,8 @@ export class ForwardedAdds {
   /** The pods that await the outcome of an open item, by its sequence. */
   readonly #watchers = new ChurnMap<number, NodeId[]>();
   readonly #diskRefusals: Sender[] = [];
+  /** The tickets that pods have begun to await, one list for each message. */
+  readonly #watchLists: { readonly sender: Sender; readonly tickets: readonly string[] }[] = [];
   #lastCall = 0;
   /** The last call before this tick. */
   #routedCall = 0;
@@ -61,6 +66,11 @@ export class ForwardedAdds {
   constructor(queue: DemandQueue, log: ReplicaLog | undefined) {
     this.#queue = queue;
     this.#log = log;
+  }
+
+  /** Whether `route` has left tickets for the next tick. */
+  get isBehind(): boolean {
+    return this.#watchLists.length > 0;
   }
 
   take({ nodeId, incarnation }: Member, forward: Forward, nowMs: number): void {
@@ -81,8 +91,7 @@ export class ForwardedAdds {
       this.#queue.take(addInput(add, this.#lastCall, refusal), nowMs);
     }
     for (const number of abandoned) this.#abandon(sender, sender.calls.get(number), nowMs);
-    for (const ticket of watched)
-      this.#watch(sender, ticket, this.#queue.sequenceOfForeign(ticket));
+    if (watched.length > 0) this.#watchLists.push({ sender, tickets: watched });
     for (const ticket of acknowledged) {
       const sequence = this.#queue.sequenceOfForeign(ticket);
       if (sequence !== undefined) this.#queue.take({ type: "acknowledge", sequence }, nowMs);
@@ -109,6 +118,10 @@ export class ForwardedAdds {
       if (effect.type === "outcome") this.#announce(effect.item);
       if (effect.type === "reply" && effect.call < 0) this.#respond(effect.call, effect.reply);
       else routed.push(effect);
+    }
+    for (const { sender, tickets } of this.#watchLists.splice(0, watchListsPerTick)) {
+      if (this.#senders.get(sender.nodeId) !== sender) continue;
+      for (const it of tickets) this.#watch(sender, it, this.#queue.sequenceOfForeign(it));
     }
     for (; this.#routedCall > this.#lastCall; this.#routedCall--) {
       const waiting = this.#calls.get(this.#routedCall - 1);

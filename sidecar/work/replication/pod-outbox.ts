@@ -16,6 +16,10 @@ import type { PrimaryEffect } from "./primary.ts";
 
 const probe = { case: "probe", value: { $typeName: "spillway.queues.v1.Probe" } } as const;
 const alive = { case: "alive", value: { $typeName: "spillway.queues.v1.Alive" } } as const;
+const restoring = {
+  case: "restoring",
+  value: { $typeName: "spillway.queues.v1.Restoring" },
+} as const;
 
 export class PodOutbox {
   readonly #self: NodeId;
@@ -68,6 +72,11 @@ export class PodOutbox {
   /** Tells a pod that this one is alive, and which term it knows. */
   sendAlive(to: NodeId, nowMs: number): void {
     this.send(to, alive, nowMs);
+  }
+
+  /** Tells the backup that this pod is about to be its primary. */
+  sendRestoring(to: NodeId, nowMs: number): void {
+    this.send(to, restoring, nowMs);
   }
 
   /** Asks each other pod that has not ended for a sign of life. */

@@ -1,5 +1,5 @@
 /** The phases of a `QueuePod`, which queue-pod.ts explains, its times and its components. */
-import type { Member, Term } from "../../terms/queue-term.ts";
+import type { Member, QueueVersion, Term } from "../../terms/queue-term.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { ForwarderComponents } from "./forwarder.ts";
@@ -14,6 +14,9 @@ export const probeAfterMs = 2_000;
 /** The longest pause for a switchover. */
 export const maxPauseMs = 2_000;
 
+/** A slice takes about 3 ms of a core, and so 0.1 s if the pod gets only 3 % of one. */
+export const defaultSliceRecords = 250;
+
 export const draining: WorkRefusal = {
   code: "DRAINING",
   detail: "This pod is shutting down and takes no more items. Add them at another pod.",
@@ -23,6 +26,15 @@ export type Phase =
   | { readonly name: "forwarder" }
   /** `heardAtMs` is Infinity while the queue is quiescent. */
   | { readonly name: "backup"; heardAtMs: number }
+  | {
+      readonly name: "restoring";
+      /** It has only a part of the records yet. */
+      readonly queue: DemandQueue;
+      /** The version of the replica. */
+      readonly base: QueueVersion | undefined;
+      /** Bounded by the senders' limits on pending adds, and by the time that a restore takes. */
+      readonly deferred: QueuePodInput[];
+    }
   /** `hasPaused`: a switchover has timed out in this term, so the next requests need no pause. */
   | { readonly name: "primary"; readonly primary: Primary; readonly hasPaused: boolean }
   | {
@@ -40,6 +52,8 @@ export interface QueuePodComponents extends ForwarderComponents {
   readonly isGroupOfOne?: boolean;
   /** @default the pod has no other Demands */
   readonly spread?: SpreadComponents | undefined;
+  /** How many records a tick converts between queue and replica. @default 250 */
+  readonly sliceRecords?: number | undefined;
   /** Makes an empty queue with the current options, this `queueId` and the same `tickets`. */
   readonly createQueue: (queueId: number) => DemandQueue;
 }

@@ -23,6 +23,16 @@
  * backup on the primary's host is replaced in the same way once a pod runs on another host. These
  * steps and the switchover also spread the queues of many Demands over the pods (spread.ts).
  *
+ * **A change of role** converts every record, from the replica to a queue or back (replica.ts). On
+ * a busy node that takes many seconds, so each tick converts one slice, and I/O runs between ticks.
+ * - A new primary frees each record that it has restored. Its ticks send heartbeats to its backup,
+ *   so it is replaced only if it hangs. It defers adds, channels and calls, and a stop waits too.
+ *   An add still times out after 20 s. Leases last a whole duration from the end of the restore.
+ * - If a later term names another primary meanwhile, the restored records go back to the replica.
+ *   The disk is written only after the last slice, so it always has the whole replica.
+ * - A former primary confirms changes at once. Its copy skips the records that they have replaced.
+ * - A group of one restores in its first tick, because no partner waits for it.
+ *
  * **The pod of a Job** is the last choice. As the backup it is replaced once another pod is filled,
  * and as the primary it changes places with a backup that is not a Job's.
  *
@@ -53,6 +63,7 @@
  * - `forwarder`: it only forwards. It may have an old replica, or one that is being filled.
  *   A pod that has left stays in this phase.
  * - `backup`: it is named or proposed, and asks to take over if the primary is silent or has ended.
+ * - `restoring`: the term names it as the primary, and it builds the queue from its replica.
  * - `primary`: it asks for another backup, or for none, if its own is silent or is stopping.
  * - `switchingOver`: a stopping primary pauses, and asks to change places with its backup. Both
  *   then have the same version, so nothing is copied. It resumes if the authority is silent for
@@ -92,6 +103,7 @@ import { ownTerm, takeAsGroupOfOne } from "./group-of-one.ts";
 import type { Outgoing, PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";
 import { PodOutbox } from "./pod-outbox.ts";
 import {
+  defaultSliceRecords,
   draining,
   hasSamePrimary,
   heartbeatMs,
@@ -223,6 +235,12 @@ export class QueuePod {
     return this.#forwarder.pendingBytes + (this.#primary?.uncommittedBytes ?? 0);
   }
 
+  /** Whether the next tick is due at once, to continue a change of role. */
+  get hasSlicesLeft(): boolean {
+    const phase = this.#phase;
+    return this.#replica.isConverting || (phase.name === "primary" && phase.primary.adds.isBehind);
+  }
+
   /** The number of records in this pod's replicas. */
   get replicaRecords(): number {
     return this.#replica.size;
@@ -273,6 +291,7 @@ export class QueuePod {
     if (phase.name === "backup" && nowMs > this.#heartbeatAtMs + probeAfterMs) {
       phase.heardAtMs = Math.max(phase.heardAtMs, nowMs);
     }
+    if (this.#replica.isConverting) this.#convert(nowMs);
     if (this.#ownTerm !== undefined) this.#learn(this.#ownTerm, nowMs);
   }
 
@@ -354,6 +373,9 @@ export class QueuePod {
       if (phase.name === "backup") this.#watchPrimary(term, phase.heardAtMs, nowMs);
       if ("primary" in phase) this.#lead(phase, term, { nowMs, isHeartbeat });
       if (isHeartbeat) this.#probe(nowMs);
+      if (isHeartbeat && phase.name === "restoring" && term.backup !== undefined) {
+        this.#outbox.sendRestoring(term.backup.nodeId, nowMs);
+      }
     }
     if (this.#isDraining) this.#leaveIfDone(nowMs);
     if (this.#log !== undefined) {
@@ -368,6 +390,7 @@ export class QueuePod {
   /** @returns when the next tick is due, or Infinity when idle. */
   nextDeadlineMs(): number {
     const phase = this.#phase;
+    if (this.hasSlicesLeft) return 0;
     const writeAtMs = this.#log?.nextDeadlineMs() ?? Infinity;
     if (this.#isIdle) return writeAtMs;
     const ownMs = phase.name === "switchingOver" ? phase.untilMs : this.queue?.nextDeadlineMs();
@@ -433,7 +456,7 @@ export class QueuePod {
     if (input.type === "memory") this.#isShortOfMemory = input.isShort;
     if (input.type === "message") this.#witnesses.heardWorker(nowMs);
     if (phase.name === "primary") phase.primary.take(input, nowMs);
-    else if (phase.name === "switchingOver") phase.deferred.push(input);
+    else if ("deferred" in phase) phase.deferred.push(input);
     else if (input.type === "channelOpened") this.#outbox.turnAway([input.channelId], []);
     else if ("call" in input) this.#outbox.turnAway([], [input.call]);
   }
@@ -455,7 +478,7 @@ export class QueuePod {
     else if (phase.name === "backup" && nodeId === this.#term?.primary.nodeId) {
       // The connection has borne the silence for longer, unless it was reset.
       if (phase.heardAtMs === Infinity) phase.heardAtMs = nowMs - probeAfterMs;
-    } else if (phase.name === "switchingOver") phase.deferred.push(input);
+    } else if ("deferred" in phase) phase.deferred.push(input);
     else this.#primary?.adds.forget(nodeId, nowMs);
   }
 
@@ -471,11 +494,13 @@ export class QueuePod {
     else if (kind.case === "confirmed") this.#primary?.confirm(from, kind.value, nowMs);
     else if (kind.case === "results") this.#forwarder.receive(kind.value, nowMs);
     else if (kind.case === "probe") this.#outbox.sendAlive(from.nodeId, nowMs);
-    else if (kind.case !== "forward") return;
+    else if (kind.case === "restoring") {
+      const isOwn = isSameMember(from, this.#term?.primary);
+      if (isOwn && phase.name === "backup") phase.heardAtMs = nowMs;
+    } else if (kind.case !== "forward") return;
     else if (!hasSamePrimary(message.term, this.#term)) this.#outbox.sendAlive(from.nodeId, nowMs);
     else if (phase.name === "primary") phase.primary.adds.take(from, kind.value, nowMs);
-    else if (phase.name === "switchingOver")
-      phase.deferred.push({ type: "podMessage", from, message });
+    else if ("deferred" in phase) phase.deferred.push({ type: "podMessage", from, message });
     else this.#outbox.sendAlive(from.nodeId, nowMs);
   }
 
@@ -523,6 +548,8 @@ export class QueuePod {
       this.#unansweredSinceMs = Infinity;
     }
     if (this.#farewell !== undefined) return;
+    if (phase.name === "restoring" && isSamePrimary) return;
+    if (phase.name === "restoring") this.#replica.moveBack(phase.queue, nowMs);
     if ("primary" in phase && isSamePrimary) {
       phase.primary.setTerm(term);
       phase.primary.wake();
@@ -543,18 +570,31 @@ export class QueuePod {
       const isPair = pair.every((it) => it && !this.#witnesses.hasEnded(it));
       if (isPair && this.#log === undefined) this.#replica.drop();
     }
-    if (phase.name === "switchingOver") for (const input of phase.deferred) this.take(input, nowMs);
+    if ("deferred" in phase) for (const input of phase.deferred) this.take(input, nowMs);
   }
 
   #takeOver(term: Term, nowMs: number): void {
     const queue = this.#components.createQueue(term.queueId);
-    const base = this.#replica.version;
+    this.#phase = { name: "restoring", queue, base: this.#replica.version, deferred: [] };
+    this.#replica.moveInto(queue, term, { nowMs, mayLackGrants: this.#ownTerm !== undefined });
+    this.#convert(nowMs);
+  }
+
+  /** Converts one slice. After the last one of a restore, this pod is the primary. */
+  #convert(nowMs: number): void {
+    const { sliceRecords = defaultSliceRecords } = this.#components;
     const isGroupOfOne = this.#ownTerm !== undefined;
-    this.#replica.moveInto(queue, term, { nowMs, mayLackGrants: isGroupOfOne });
+    this.#replica.convert(isGroupOfOne ? Infinity : sliceRecords);
+    const [phase, term] = [this.#phase, this.#term];
+    if (phase.name !== "restoring" || this.#replica.isConverting || term === undefined) return;
+    const { queue, base, deferred } = phase;
+    if (base !== undefined) queue.resume(nowMs);
     const components = { witnesses: this.#witnesses, log: this.#log, isGroupOfOne };
     const primary = new Primary(queue, components, { term, base, nowMs });
     this.#phase = { name: "primary", primary, hasPaused: false };
+    this.#outbox.push({ type: "reportChanged" });
     primary.begin(nowMs);
+    for (const input of deferred) this.take(input, nowMs);
   }
 
   #stepDown({ name, primary }: Extract<Phase, { primary: Primary }>, last: Term, nowMs: number) {

@@ -2,6 +2,7 @@
 import type { Records } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Changes, Confirmed } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { QueueVersion, Term } from "../../terms/queue-term.ts";
+import type { RestoredRecord } from "../items/state-records.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import {
   recordAt,
@@ -32,11 +33,28 @@ interface Stream {
   readonly staged: { readonly records: Records["records"]; readonly atMs: number }[];
 }
 
+/** Each step converts one record. */
+type Steps = Generator<void, void>;
+
+interface CopyTarget extends Pick<Snapshot, "items"> {
+  /** The sequences that the stream has changed or deleted since the copy began. */
+  readonly changed: ReadonlySet<number>;
+}
+
+interface MoveTime {
+  readonly nowMs: number;
+  readonly mayLackGrants?: boolean;
+}
+
 /** An old snapshot stays until the stream that replaces it has a complete one. */
 export class Replica {
   readonly #log: ReplicaLog | undefined;
   #snapshot: Snapshot | undefined;
   #stream: Stream | undefined;
+  /** The remaining steps of a copy or a move. */
+  #conversion: Steps | undefined;
+  /** Set while some records of the snapshot are still in a former queue. */
+  #copying: { readonly changed: Set<number>; readonly steps: Steps } | undefined;
 
   constructor(log: ReplicaLog | undefined, stored: StoredReplica | undefined) {
     this.#log = log;
@@ -90,39 +108,90 @@ export class Replica {
     return { ...response, index: stream.index };
   }
 
-  /** Turns the queue of a pod that is no longer the primary into its replica. */
-  copy(queue: DemandQueue, at: Pick<Snapshot, "queueId" | "version">, nowMs: number): void {
-    const items = new Map<number, TimedRecord>();
-    const records = queue.sequences().map((sequence) => recordAt(queue, sequence, nowMs));
-    storeRecords(items, records, nowMs);
-    this.#snapshot = { ...at, numbers: queue.numbers, items };
+  /** Whether `convert` has work left. */
+  get isConverting(): boolean {
+    return this.#conversion !== undefined;
+  }
+
+  /** Continues what `copy` or `moveInto` has begun, for at most this many records. */
+  convert(maxRecords: number): void {
+    for (let count = 0; count < maxRecords && this.#conversion !== undefined; count++) {
+      if (this.#conversion.next().done === true) this.#conversion = undefined;
+    }
   }
 
   /**
-   * Moves the replica into a new queue. Without a replica, the queue stays empty.
+   * Begins to turn the queue of a pod that is no longer the primary into its replica. The queue
+   * must not change any more. The replica counts as complete at once, and can take changes.
+   */
+  copy(queue: DemandQueue, at: Pick<Snapshot, "queueId" | "version">, nowMs: number): void {
+    this.#snapshot = { ...at, numbers: queue.numbers, items: new Map() };
+    this.#beginCopy(queue, this.#snapshot, nowMs);
+  }
+
+  /**
+   * Begins to move the replica into a new queue. Without a replica, the queue stays empty.
    * @param at.mayLackGrants the replica is of the same queue, but may lack its last changes.
    */
-  moveInto(
-    queue: DemandQueue,
-    { queueId, primarySince }: Term,
-    { nowMs, mayLackGrants }: { readonly nowMs: number; readonly mayLackGrants?: boolean },
-  ): void {
-    const snapshot = this.#snapshot;
-    const isSame = snapshot?.queueId === queueId;
-    this.drop();
-    if (snapshot !== undefined) restore(queue, snapshot, isSame && !mayLackGrants, nowMs);
-    if (this.#log === undefined) return;
-    // The disk gets the new version even if nothing has changed, so that it counts as the newer.
-    const state = { queueId, version: { primarySince, tick: 0 }, numbers: queue.numbers };
-    const kept = new Set(queue.sequences());
-    const changed = isSame ? [...snapshot.items.keys()].filter((it) => !kept.has(it)) : [...kept];
-    const records = changed.map((sequence) => recordAt(queue, sequence, nowMs));
-    this.#log.write(isSame ? "change" : "newFill", records, state);
+  moveInto(queue: DemandQueue, term: Term, at: MoveTime): void {
+    this.#stream = undefined;
+    this.#conversion = this.#move(queue, term, at);
+  }
+
+  /** Ends a move half-way, and begins to take back the records that its queue already has. */
+  moveBack(queue: DemandQueue, nowMs: number): void {
+    // The move has not begun while the copy before it lasts.
+    this.#conversion = this.#copying?.steps;
+    if (this.#conversion === undefined && this.#snapshot !== undefined) {
+      this.#beginCopy(queue, this.#snapshot, nowMs);
+    }
   }
 
   drop(): void {
     this.#snapshot = undefined;
     this.#stream = undefined;
+    this.#copying = undefined;
+    this.#conversion = undefined;
+  }
+
+  #beginCopy(queue: DemandQueue, { items }: Snapshot, nowMs: number): void {
+    const changed = new Set<number>();
+    this.#conversion = this.#copySteps(queue, { items, changed }, nowMs);
+    this.#copying = { changed, steps: this.#conversion };
+  }
+
+  *#copySteps(queue: DemandQueue, to: CopyTarget, nowMs: number): Steps {
+    for (const sequence of queue.sequences()) {
+      const record = to.changed.has(sequence) ? undefined : queue.record(sequence, nowMs);
+      if (record !== undefined) to.items.set(sequence, { record, recordedAtMs: nowMs });
+      yield;
+    }
+    this.#copying = undefined;
+  }
+
+  *#move(queue: DemandQueue, { queueId, primarySince }: Term, at: MoveTime): Steps {
+    const { nowMs, mayLackGrants } = at;
+    if (this.#copying !== undefined) yield* this.#copying.steps;
+    const snapshot = this.#snapshot;
+    const isSame = snapshot?.queueId === queueId;
+    const stored = this.#log !== undefined && isSame ? [...snapshot.items.keys()] : [];
+    if (snapshot !== undefined) {
+      const records = recordsOf(snapshot, isSame && !mayLackGrants);
+      for (const sequence of queue.restore(records, snapshot.numbers, nowMs)) {
+        if (sequence !== undefined) snapshot.items.delete(sequence);
+        yield;
+      }
+    }
+    const changes: Records["records"] = [];
+    for (const sequence of this.#log === undefined || isSame ? stored : queue.sequences()) {
+      const record = recordAt(queue, sequence, nowMs);
+      if (!isSame || record.item === undefined) changes.push(record);
+      yield;
+    }
+    // The disk gets the new version even if nothing has changed, so that it counts as the newer.
+    const state = { queueId, version: { primarySince, tick: 0 }, numbers: queue.numbers };
+    this.#log?.write(isSame ? "change" : "newFill", changes, state);
+    this.#snapshot = undefined;
   }
 
   /** @param state is set if the staged messages end a tick. */
@@ -133,6 +202,10 @@ export class Replica {
       .splice(0)
       .map((it) => storeRecords(stream.items, it.records, it.atMs));
     if (state !== undefined) this.#snapshot = { ...state, items: stream.items };
+    if (isFill && state !== undefined) this.#copying = this.#conversion = undefined;
+    if (!isFill && this.#copying !== undefined) {
+      for (const { sequence } of stored.flat()) this.#copying.changed.add(Number(sequence));
+    }
     if (this.#log === undefined) return;
     const records = stored.flat();
     if (isFill) this.#log.write(stream.index === 1 ? "newFill" : "fill", records, state);
@@ -148,13 +221,13 @@ export class Replica {
   }
 }
 
-function restore(queue: DemandQueue, snapshot: Snapshot, hasLeases: boolean, nowMs: number): void {
-  const records = [...snapshot.items].map(([sequence, { record, recordedAtMs }]) => {
-    if (hasLeases) return { record, recordedAtMs, sequence };
-    const released = { ...record, delivery: record.delivery + deliveryGap, lease: undefined };
-    return { record: released, recordedAtMs, sequence };
-  });
-  queue.restore(records, snapshot.numbers, nowMs);
+function* recordsOf({ items }: Snapshot, hasLeases: boolean): Generator<RestoredRecord> {
+  for (const [sequence, { record: stored, recordedAtMs }] of items) {
+    const record = hasLeases
+      ? stored
+      : { ...stored, delivery: stored.delivery + deliveryGap, lease: undefined };
+    yield { record, recordedAtMs, sequence };
+  }
 }
 
 /**

@@ -84,8 +84,8 @@ export const replicationBreaks: readonly SourceBreak[] = [
     checker: "order",
     firstSeed: 14,
     file: "sidecar/work/queue/restore.ts",
-    from: "(other.outcomeNumber ?? 0) || one.position - other.position",
-    to: "(other.outcomeNumber ?? 0) || other.position - one.position",
+    from: "one.record.position - other.record.position",
+    to: "other.record.position - one.record.position",
   },
   {
     name: "leases-end-with-the-primary",

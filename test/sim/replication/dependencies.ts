@@ -22,6 +22,8 @@ export interface Dependencies {
   readonly isEncoded: boolean;
   /** Each primary believes that its pair has many other queues, and soon moves this one. */
   readonly isCrowded: boolean;
+  /** The size of a slice at a change of role, and the time from one to the next. */
+  readonly slice: { readonly records: number | undefined; readonly ms: number };
 }
 
 export const demandName = "mails";

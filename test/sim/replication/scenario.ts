@@ -68,6 +68,7 @@ function run<Of extends Demand>(
     isEncoded: seed % 32 === 1,
     watchesLate: seed % 10 === 6,
     isCrowded: seed % 6 === 5,
+    slice: sliceOf(seed, weather),
   };
   const demand = new Pods(dependencies, weather, busyUntilMs);
   // With long gaps between adds, faults meet a queue that is quiescent.
@@ -91,6 +92,12 @@ function run<Of extends Demand>(
   }
   const facts = { weather, ...demand.counts, ...promises.counts };
   return { seed, events: world.eventCount, facts, violation };
+}
+
+/** With many faults, a change of role may take longer than a partner bears silence. */
+function sliceOf(seed: number, weather: Weather): Dependencies["slice"] {
+  if (seed % 3 === 0) return { records: undefined, ms: 0 };
+  return weather === "many" ? { records: 1, ms: seed % 3 === 1 ? 40 : 5 } : { records: 8, ms: 1 };
 }
 
 /** A third of the adds repeat a recent idempotency key or (id, number), at any pod. */

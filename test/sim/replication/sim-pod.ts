@@ -111,8 +111,17 @@ export class SimPod extends SimProcess {
       ? { demand: demandName, terms, calmMs: 2_000 }
       : undefined;
     const components = { self, tickets, random, options: () => options, createQueue, spread };
-    this.engine = new QueuePod(components, disk?.mount());
-    this.#ticker = new Ticker(this.engine, this, dependencies.gatherMs, (effects) => {
+    const { world, slice } = dependencies;
+    const engine = new QueuePod({ ...components, sliceRecords: slice.records }, disk?.mount());
+    const paced = {
+      begin: engine.begin.bind(engine),
+      take: engine.take.bind(engine),
+      finish: engine.finish.bind(engine),
+      nextDeadlineMs: () =>
+        engine.hasSlicesLeft ? world.nowMs + slice.ms : engine.nextDeadlineMs(),
+    };
+    this.engine = engine;
+    this.#ticker = new Ticker(paced, this, dependencies.gatherMs, (effects) => {
       for (const effect of effects) this.#perform(effect);
       if (this.engine.isDrained && this.#calls.size === 0) listener.canEnd(this);
     });

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/replication.proto.
  */
 export const file_spillway_queues_v1_replication: GenFile = /*@__PURE__*/
-  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSLYAgoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIAEIGCgRraW5kIrABCgRUZXJtEg4KBm51bWJlchgBIAEoARIQCghxdWV1ZV9pZBgCIAEoARIrCgdwcmltYXJ5GAMgASgLMhouc3BpbGx3YXkucXVldWVzLnYxLk1lbWJlchIVCg1wcmltYXJ5X3NpbmNlGAQgASgBEioKBmJhY2t1cBgFIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISFgoOZmluaXNoZWRfc2luY2UYBiABKAEiLgoGTWVtYmVyEg8KB25vZGVfaWQYASABKAkSEwoLaW5jYXJuYXRpb24YAiABKAEiLgoHVmVyc2lvbhIVCg1wcmltYXJ5X3NpbmNlGAEgASgBEgwKBHRpY2sYAiABKAEi9wEKB0NoYW5nZXMSLAoHcmVjb3JkcxgBIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNvcmRzEg0KBWluZGV4GAIgASgBEiwKB3ZlcnNpb24YAyABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuVmVyc2lvbhIpCgRiYXNlGAQgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SEwoLcHJvcG9zZWRfaW4YBSABKAESFQoNbGFzdF9zZXF1ZW5jZRgGIAEoARIUCgxsYXN0X291dGNvbWUYByABKAESFAoMaXNfcXVpZXNjZW50GAggASgIIkEKCUNvbmZpcm1lZBIVCg1wcmltYXJ5X3NpbmNlGAEgASgBEg4KBnN0cmVhbRgCIAEoDRINCgVpbmRleBgDIAEoASIHCgVQcm9iZSIHCgVBbGl2ZSKgAQoHRm9yd2FyZBINCgVyb3VuZBgBIAEoARIuCgRhZGRzGAIgAygLMiAuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRlZEFkZBIRCglhYmFuZG9uZWQYAyADKAESDwoHd2F0Y2hlZBgEIAMoCRIUCgxhY2tub3dsZWRnZWQYBSADKAkSHAoUd2FudHNfdW5hY2tub3dsZWRnZWQYBiABKAgi/gQKDEZvcndhcmRlZEFkZBIOCgZudW1iZXIYASABKAESDgoGdGlja2V0GAIgASgJEg8KB3JlcXVlc3QYAyABKAwSFAoMY29udHJhY3RfdGFnGAQgASgNEhMKC3Byb2R1Y2VyX2lkGAUgASgJEhIKCmFkZF9udW1iZXIYBiABKAESGQoRY29uZmlybWVkX3Rocm91Z2gYByABKAESEQoJaXNfcmVwZWF0GAggASgIEhEKCWlzX2xvb2t1cBgJIAEoCBIcCg9pZGVtcG90ZW5jeV9rZXkYCiABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYCyABKAlIAYgBARIVCghwcmlvcml0eRgMIAEoDUgCiAEBEhUKCGRlbGF5X21zGA0gASgBSAOIAQESGAoLZGVhZGxpbmVfbXMYDiABKAFIBIgBARIYCgt0cmFjZXBhcmVudBgPIAEoCUgFiAEBEhYKCXN1Ym1pdHRlchgQIAEoCUgGiAEBEhkKDGZhaXJuZXNzX2tleRgRIAEoCUgHiAEBEhcKCnVuaXF1ZV9rZXkYEiABKAlICIgBARIcCg9ydW5fYXRfZXBvY2hfbXMYEyABKAFICYgBARIXCg93aXRob3V0X291dGNvbWUYFCABKAhCEgoQX2lkZW1wb3RlbmN5X2tleUIPCg1fb3JkZXJpbmdfa2V5QgsKCV9wcmlvcml0eUILCglfZGVsYXlfbXNCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIMCgpfc3VibWl0dGVyQg8KDV9mYWlybmVzc19rZXlCDQoLX3VuaXF1ZV9rZXlCEgoQX3J1bl9hdF9lcG9jaF9tcyKnAQoHUmVzdWx0cxINCgVyb3VuZBgBIAEoARIrCgRhZGRzGAIgAygLMh0uc3BpbGx3YXkucXVldWVzLnYxLkFkZFJlc3VsdBIrCgVlbmRlZBgDIAMoCzIcLnNwaWxsd2F5LnF1ZXVlcy52MS5JdGVtSW5mbxIWCg51bmFja25vd2xlZGdlZBgEIAMoCRIbChNlbmRzX3VuYWNrbm93bGVkZ2VkGAUgASgIImsKCUFkZFJlc3VsdBIOCgZudW1iZXIYASABKAESDgoGdGlja2V0GAIgASgJEg0KBXN0YXRlGAMgASgJEi8KB3JlZnVzYWwYBCABKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVmdXNhbCLQAQoKQWRkUmVmdXNhbBIMCgRjb2RlGAEgASgJEg4KBmRldGFpbBgCIAEoCRIbCg5yZXRyeV9hZnRlcl9tcxgDIAEoAUgAiAEBEhIKBWJvdW5kGAQgASgBSAGIAQESGQoMdmFsdWVfbnVtYmVyGAUgASgBSAKIAQESGQoMdmFsdWVfc3RyaW5nGAYgASgJSAOIAQFCEQoPX3JldHJ5X2FmdGVyX21zQggKBl9ib3VuZEIPCg1fdmFsdWVfbnVtYmVyQg8KDV92YWx1ZV9zdHJpbmdiBnByb3RvMw", [file_spillway_queues_v1_queues]);
+  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSKMAwoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIABIyCglyZXN0b3JpbmcYCCABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuUmVzdG9yaW5nSABCBgoEa2luZCKwAQoEVGVybRIOCgZudW1iZXIYASABKAESEAoIcXVldWVfaWQYAiABKAESKwoHcHJpbWFyeRgDIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISFQoNcHJpbWFyeV9zaW5jZRgEIAEoARIqCgZiYWNrdXAYBSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuTWVtYmVyEhYKDmZpbmlzaGVkX3NpbmNlGAYgASgBIi4KBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhMKC2luY2FybmF0aW9uGAIgASgBIi4KB1ZlcnNpb24SFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIMCgR0aWNrGAIgASgBIvcBCgdDaGFuZ2VzEiwKB3JlY29yZHMYASABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuUmVjb3JkcxINCgVpbmRleBgCIAEoARIsCgd2ZXJzaW9uGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SKQoEYmFzZRgEIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhMKC3Byb3Bvc2VkX2luGAUgASgBEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBEhQKDGlzX3F1aWVzY2VudBgIIAEoCCJBCglDb25maXJtZWQSFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIOCgZzdHJlYW0YAiABKA0SDQoFaW5kZXgYAyABKAEiBwoFUHJvYmUiBwoFQWxpdmUiCwoJUmVzdG9yaW5nIqABCgdGb3J3YXJkEg0KBXJvdW5kGAEgASgBEi4KBGFkZHMYAiADKAsyIC5zcGlsbHdheS5xdWV1ZXMudjEuRm9yd2FyZGVkQWRkEhEKCWFiYW5kb25lZBgDIAMoARIPCgd3YXRjaGVkGAQgAygJEhQKDGFja25vd2xlZGdlZBgFIAMoCRIcChR3YW50c191bmFja25vd2xlZGdlZBgGIAEoCCL+BAoMRm9yd2FyZGVkQWRkEg4KBm51bWJlchgBIAEoARIOCgZ0aWNrZXQYAiABKAkSDwoHcmVxdWVzdBgDIAEoDBIUCgxjb250cmFjdF90YWcYBCABKA0SEwoLcHJvZHVjZXJfaWQYBSABKAkSEgoKYWRkX251bWJlchgGIAEoARIZChFjb25maXJtZWRfdGhyb3VnaBgHIAEoARIRCglpc19yZXBlYXQYCCABKAgSEQoJaXNfbG9va3VwGAkgASgIEhwKD2lkZW1wb3RlbmN5X2tleRgKIAEoCUgAiAEBEhkKDG9yZGVyaW5nX2tleRgLIAEoCUgBiAEBEhUKCHByaW9yaXR5GAwgASgNSAKIAQESFQoIZGVsYXlfbXMYDSABKAFIA4gBARIYCgtkZWFkbGluZV9tcxgOIAEoAUgEiAEBEhgKC3RyYWNlcGFyZW50GA8gASgJSAWIAQESFgoJc3VibWl0dGVyGBAgASgJSAaIAQESGQoMZmFpcm5lc3Nfa2V5GBEgASgJSAeIAQESFwoKdW5pcXVlX2tleRgSIAEoCUgIiAEBEhwKD3J1bl9hdF9lcG9jaF9tcxgTIAEoAUgJiAEBEhcKD3dpdGhvdXRfb3V0Y29tZRgUIAEoCEISChBfaWRlbXBvdGVuY3lfa2V5Qg8KDV9vcmRlcmluZ19rZXlCCwoJX3ByaW9yaXR5QgsKCV9kZWxheV9tc0IOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50QgwKCl9zdWJtaXR0ZXJCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zIqcBCgdSZXN1bHRzEg0KBXJvdW5kGAEgASgBEisKBGFkZHMYAiADKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVzdWx0EisKBWVuZGVkGAMgAygLMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1JbmZvEhYKDnVuYWNrbm93bGVkZ2VkGAQgAygJEhsKE2VuZHNfdW5hY2tub3dsZWRnZWQYBSABKAgiawoJQWRkUmVzdWx0Eg4KBm51bWJlchgBIAEoARIOCgZ0aWNrZXQYAiABKAkSDQoFc3RhdGUYAyABKAkSLwoHcmVmdXNhbBgEIAEoCzIeLnNwaWxsd2F5LnF1ZXVlcy52MS5BZGRSZWZ1c2FsItABCgpBZGRSZWZ1c2FsEgwKBGNvZGUYASABKAkSDgoGZGV0YWlsGAIgASgJEhsKDnJldHJ5X2FmdGVyX21zGAMgASgBSACIAQESEgoFYm91bmQYBCABKAFIAYgBARIZCgx2YWx1ZV9udW1iZXIYBSABKAFIAogBARIZCgx2YWx1ZV9zdHJpbmcYBiABKAlIA4gBAUIRCg9fcmV0cnlfYWZ0ZXJfbXNCCAoGX2JvdW5kQg8KDV92YWx1ZV9udW1iZXJCDwoNX3ZhbHVlX3N0cmluZ2IGcHJvdG8z", [file_spillway_queues_v1_queues]);
 
 /**
  * A message from one pod of a Demand to another.
@@ -82,6 +82,14 @@ export type PodMessage = Message<"spillway.queues.v1.PodMessage"> & {
      */
     value: Results;
     case: "results";
+  } | {
+    /**
+     * The heartbeat of a new primary to its backup, while it builds the queue from its replica.
+     *
+     * @generated from field: spillway.queues.v1.Restoring restoring = 8;
+     */
+    value: Restoring;
+    case: "restoring";
   } | { case: undefined; value?: undefined };
 };
 
@@ -341,6 +349,21 @@ export const AliveSchema: GenMessage<Alive> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_replication, 7);
 
 /**
+ * See PodMessage.restoring.
+ *
+ * @generated from message spillway.queues.v1.Restoring
+ */
+export type Restoring = Message<"spillway.queues.v1.Restoring"> & {
+};
+
+/**
+ * Describes the message spillway.queues.v1.Restoring.
+ * Use `create(RestoringSchema)` to create a new message.
+ */
+export const RestoringSchema: GenMessage<Restoring> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_replication, 8);
+
+/**
  * See PodMessage.forward.
  *
  * @generated from message spillway.queues.v1.Forward
@@ -394,7 +417,7 @@ export type Forward = Message<"spillway.queues.v1.Forward"> & {
  * Use `create(ForwardSchema)` to create a new message.
  */
 export const ForwardSchema: GenMessage<Forward> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 8);
+  messageDesc(file_spillway_queues_v1_replication, 9);
 
 /**
  * An add, with the options of spillway.app.v1.
@@ -548,7 +571,7 @@ export type ForwardedAdd = Message<"spillway.queues.v1.ForwardedAdd"> & {
  * Use `create(ForwardedAddSchema)` to create a new message.
  */
 export const ForwardedAddSchema: GenMessage<ForwardedAdd> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 9);
+  messageDesc(file_spillway_queues_v1_replication, 10);
 
 /**
  * See PodMessage.results.
@@ -598,7 +621,7 @@ export type Results = Message<"spillway.queues.v1.Results"> & {
  * Use `create(ResultsSchema)` to create a new message.
  */
 export const ResultsSchema: GenMessage<Results> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 10);
+  messageDesc(file_spillway_queues_v1_replication, 11);
 
 /**
  * The response to a forwarded add. With neither ticket nor refusal, the add waits for capacity.
@@ -640,7 +663,7 @@ export type AddResult = Message<"spillway.queues.v1.AddResult"> & {
  * Use `create(AddResultSchema)` to create a new message.
  */
 export const AddResultSchema: GenMessage<AddResult> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 11);
+  messageDesc(file_spillway_queues_v1_replication, 12);
 
 /**
  * Why an add was refused.
@@ -696,5 +719,5 @@ export type AddRefusal = Message<"spillway.queues.v1.AddRefusal"> & {
  * Use `create(AddRefusalSchema)` to create a new message.
  */
 export const AddRefusalSchema: GenMessage<AddRefusal> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 12);
+  messageDesc(file_spillway_queues_v1_replication, 13);
 

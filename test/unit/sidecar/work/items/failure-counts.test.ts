@@ -5,7 +5,7 @@ import { ItemSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_p
 import { searchItems } from "../../../../../sidecar/work/queue/item-search.ts";
 import { encodeItem } from "../../../../../sidecar/work/wire/record-codec.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { recordsOf } from "../../../../support/queue-steps.ts";
+import { restoreAtOnce, recordsOf } from "../../../../support/queue-steps.ts";
 
 const options = {
   retry: { maxAttempts: 1 },
@@ -42,7 +42,7 @@ class Failing {
     const records = recordsOf(queue, nowMs).map((it) => {
       return { ...it, record: fromBinary(ItemSchema, encodeItem(it.record)) };
     });
-    this.rig.queue.restore(records, queue.numbers, this.rig.nowMs);
+    restoreAtOnce(this.rig, records, queue.numbers);
     this.#worker = this.rig.provider("worker");
   }
 

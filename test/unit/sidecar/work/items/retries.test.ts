@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { DeadSelection } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { recordsOf, restoreQueue } from "../../../../support/queue-steps.ts";
+import { restoreAtOnce, recordsOf, restoreQueue } from "../../../../support/queue-steps.ts";
 
 const hourMs = 3_600_000;
 
@@ -82,7 +82,7 @@ describe("items that wait for a retry", () => {
     const restarted = new DemandRig();
     const records = recordsOf(rig.queue, rig.nowMs);
     for (const { record } of records) record.lease = undefined;
-    restarted.queue.restore(records, rig.queue.numbers, rig.nowMs);
+    restoreAtOnce(restarted, records, rig.queue.numbers);
     for (const { queue: it } of [rig, restoreQueue(rig, new DemandRig()), restarted]) {
       expect(it.retryGroups()).toMatchObject(groups);
     }

@@ -16,6 +16,7 @@ import type {
   KnownItem,
 } from "../../../../../sidecar/work/core/item.ts";
 import { encodeItem } from "../../../../../sidecar/work/wire/record-codec.ts";
+import { restoreAtOnce } from "../../../../support/queue-steps.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 
 /** These fields describe an item's place in one process, and are rebuilt by the next. */
@@ -112,7 +113,7 @@ function failOver({ queue, nowMs }: DemandRig, nodeId: string): DemandRig {
     const record = fromBinary(ItemSchema, encodeItem(sent));
     return { sequence, record, recordedAtMs: next.nowMs, lease: undefined };
   });
-  next.queue.restore(items, queue.numbers, next.nowMs);
+  restoreAtOnce(next, items, queue.numbers);
   return next;
 }
 

@@ -1,7 +1,7 @@
 /** What a queue still promises when it is rebuilt from a replica. */
 import { describe, expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { recordsOf, restoreQueue } from "../../../../support/queue-steps.ts";
+import { restoreAtOnce, recordsOf, restoreQueue } from "../../../../support/queue-steps.ts";
 
 const failOver = (from: DemandRig): DemandRig => restoreQueue(from, new DemandRig());
 
@@ -9,7 +9,7 @@ const failOver = (from: DemandRig): DemandRig => restoreQueue(from, new DemandRi
 function restart({ queue, nowMs }: DemandRig, to = new DemandRig()): DemandRig {
   const records = recordsOf(queue, nowMs);
   for (const { record } of records) record.lease = undefined;
-  to.queue.restore(records, queue.numbers, to.nowMs);
+  restoreAtOnce(to, records, queue.numbers);
   return to;
 }
 
@@ -69,7 +69,7 @@ test("a delay runs from its add, however long the replica has held the record", 
   addKeyed(before, 1, 10_000);
   const records = recordsOf(before.queue, before.nowMs);
   after.nowMs = before.nowMs + 9_000;
-  after.queue.restore(records, before.queue.numbers, after.nowMs);
+  restoreAtOnce(after, records, before.queue.numbers);
   after.elapse(999);
   expect(drain(after)).toEqual([]);
   after.elapse(1);
@@ -84,7 +84,7 @@ test("items that are added after a restart stay behind the records that were not
   addKeyed(second, 5);
   const [added, unchanged] = [second, first].map((it) => recordsOf(it.queue, it.nowMs).slice(0, 1));
   const third = new DemandRig();
-  third.queue.restore([...(added ?? []), ...(unchanged ?? [])], second.queue.numbers, third.nowMs);
+  restoreAtOnce(third, [...(added ?? []), ...(unchanged ?? [])], second.queue.numbers);
   expect(drain(third)).toEqual([4, 5]);
 });
 

@@ -13,6 +13,7 @@ import { DemandQueue } from "../../../../../sidecar/work/queue/demand-queue.ts";
 import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
 import {
   QueuePod,
+  type QueuePodComponents,
   type QueuePodEffect,
   type QueuePodInput,
 } from "../../../../../sidecar/work/replication/index.ts";
@@ -35,6 +36,8 @@ export class PodsRig {
   isAuthorityAway = false;
   /** The messages for which this is true wait until `release`. */
   isHeld: (from: string, to: string, message: PodMessage) => boolean = () => false;
+  /** This pod runs no tick, as if it hung. */
+  frozen: string | undefined;
   /** What arrives in place of a message. */
   carry: (message: PodMessage) => PodMessage | undefined = (message) => message;
   readonly effects: (QueuePodEffect & { readonly at: string })[] = [];
@@ -43,7 +46,7 @@ export class PodsRig {
   #held: [string, QueuePodInput][] = [];
   #lastNumber = 0;
 
-  constructor(over: PartialDemandOptions = {}) {
+  constructor(over: PartialDemandOptions = {}, own: Partial<QueuePodComponents> = {}) {
     const options = queueOptions(over);
     for (const [index, nodeId] of ["a", "b", "c"].entries()) {
       const self = { nodeId, incarnation: 1 };
@@ -55,7 +58,13 @@ export class PodsRig {
           { name: "mails", contract, options },
           { ...shared, random, queueId: id, digestOf: (it) => it.join(), compareContracts },
         );
-      const engine = new QueuePod({ ...shared, random, options: () => options, createQueue });
+      const engine = new QueuePod({
+        ...shared,
+        ...own,
+        random,
+        options: () => options,
+        createQueue,
+      });
       const entry = { ...self, isEligible: true, startedAtMs: index, host: nodeId };
       this.#pods.set(nodeId, { engine, entry: { ...entry, state: "running" } });
     }
@@ -158,7 +167,8 @@ export class PodsRig {
     for (const untilMs = this.nowMs + forMs; this.nowMs < untilMs; ) {
       this.nowMs += 100;
       for (const [nodeId, { engine }] of this.#pods) {
-        if (engine.nextDeadlineMs() <= this.nowMs) this.#inputs.set(nodeId, []);
+        const isDue = engine.nextDeadlineMs() <= this.nowMs;
+        if (isDue && !this.#inputs.has(nodeId)) this.#inputs.set(nodeId, []);
       }
       this.#settle();
     }
@@ -178,6 +188,7 @@ export class PodsRig {
 
   #settle(): void {
     for (const [nodeId, inputs] of this.#inputs) {
+      if (nodeId === this.frozen) continue;
       this.#inputs.delete(nodeId);
       if ((this.#pods.get(nodeId)?.entry.state ?? "ended") === "ended") continue;
       const engine = this.pod(nodeId);

@@ -156,6 +156,7 @@ describe("backups", () => {
     rig.effects.length = 0;
     rig.isHeld = (_, to) => to === "b";
     rig.set("stopping", "a");
+    rig.wait(2_000);
     const toOld = rig
       .all("sendToPod")
       .flatMap(({ to, message: { kind } }) =>
