@@ -319,7 +319,7 @@ spec:
                       message: cannot be added or removed later. Create a Demand with another name, and delete this one when its work is done.
                       fieldPath: .dedicated
                   default:
-                    maxItems: 10000
+                    maxItems: 100000
                     maxBytes: 256Mi
                     overflow: Refuse
                     durability: Replicated
@@ -329,7 +329,7 @@ spec:
                       type: integer
                       minimum: 1
                       maximum: 1000000
-                      default: 10000
+                      default: 100000
                       format: int32
                     maxItemsPerKey:
                       description: "Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue."

@@ -87,7 +87,7 @@ const retry = z
 const queue = (defaultDurability: "Replicated" | "Disk") =>
   z
     .strictObject({
-      maxItems: z.int().min(1).max(1_000_000).default(10_000).meta({
+      maxItems: z.int().min(1).max(1_000_000).default(100_000).meta({
         description: "Most items that the queue may have at once: ready, delayed and leased.",
       }),
       maxItemsPerKey: z.int().min(1).max(1_000_000).optional().meta({

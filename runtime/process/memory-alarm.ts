@@ -1,10 +1,10 @@
 /**
  * The memory alarm of a sidecar. Each queue and buffer has its own limit, but their sum is more
- * than a container has.
+ * than a container has. Queues are also charged beforehand (sidecar/work/core/memory-charge.ts).
  *
  * - `ok`: nothing is restricted.
- * - `high`: queues refuse adds beyond a small floor, and the sidecar takes no new replicas.
- * - `critical`: the sidecar also drops its replicas of other pods' queues, and its oldest outcomes.
+ * - `high`: queues refuse adds beyond a small floor.
+ * - `critical`: the sidecar also takes no new replicas, and drops its oldest outcomes.
  *
  * The sidecar's main file creates one alarm and passes it down. An embedded node has none, because
  * a library must not force garbage collections on its host program.
@@ -17,7 +17,7 @@ import type { Timers } from "../clock.ts";
 import type { Clock, MemoryLevel } from "../pure/ports.ts";
 
 /** The share of memory above which each level begins. The rest is for buffers and garbage. */
-const thresholds = { high: 0.65, critical: 0.75 } as const;
+export const thresholds = { high: 0.65, critical: 0.75 } as const;
 
 /** Above `thresholds.high`, garbage is collected once a second, using at most 5 % of the time. */
 const steady = { everyMs: 1_000, maxTimeShare: 1 / 20 } as const;
@@ -31,12 +31,17 @@ const sampling = { bytesPerMs: 1_000_000, minMs: 10, maxMs: 1_000 } as const;
 /** A process that was active for less than `maxShare` of that time skips samples for `maxMs`. */
 const skipping = { maxShare: 1 / 8, maxMs: 2_000 } as const;
 
-/** The memory usage of a process. */
-export interface MemoryUse {
-  /** From 0 to 1: the used share of `limitBytes` or of the heap's limit, whichever is larger. */
-  readonly share: number;
+export interface MemoryLimits {
   /** The limit of the container or the host, minus shared memory. */
   readonly limitBytes: number;
+  /** The limit of V8's heap, with the young generation. */
+  readonly heapLimitBytes: number;
+}
+
+/** The memory usage of a process. */
+export interface MemoryUse extends MemoryLimits {
+  /** From 0 to 1: the used share of `limitBytes` or of the heap's limit, whichever is larger. */
+  readonly share: number;
 }
 
 /** One measurement. */
@@ -49,6 +54,8 @@ export interface MemorySample extends MemoryUse {
 /** The view of the memory level that the components of a node get. */
 export interface MemoryAlarm {
   readonly level: MemoryLevel;
+  /** As of the last sample. */
+  readonly limits: MemoryLimits;
   /** Reports each sample. @returns a function that unsubscribes. */
   listen(listener: (sample: MemorySample) => void): () => void;
 }
@@ -69,6 +76,7 @@ export class MemoryMonitor implements MemoryAlarm {
   readonly #listeners = new Set<(sample: MemorySample) => void>();
   #lastCollection = { share: 0, beganMs: -Infinity, tookMs: 0 };
   #level: MemoryLevel = "ok";
+  #limits: MemoryLimits = { limitBytes: 0, heapLimitBytes: 0 };
 
   constructor(components: MemoryMonitorComponents) {
     this.#components = components;
@@ -77,6 +85,10 @@ export class MemoryMonitor implements MemoryAlarm {
 
   get level(): MemoryLevel {
     return this.#level;
+  }
+
+  get limits(): MemoryLimits {
+    return this.#limits;
   }
 
   listen(listener: (sample: MemorySample) => void): () => void {
@@ -88,6 +100,7 @@ export class MemoryMonitor implements MemoryAlarm {
     const before = this.#components.read();
     const isCollected = before.share > thresholds.high && this.#isDue(before.share);
     const use = isCollected ? this.#collect() : before;
+    this.#limits = use;
     const overBytes = (use.share - thresholds.high) * use.limitBytes;
     this.#lastCollection.share = Math.min(use.share, this.#lastCollection.share);
     // Nothing is dropped because of garbage: `critical` needs a collection that did not help.
@@ -144,7 +157,7 @@ export function readMemoryUse(containerBytes: number): MemoryUse {
   const limitBytes = Math.max(usedBytes, containerBytes - bytesOf(/^RssShmem:\s+(\d+)/m));
   const heap = getHeapStatistics();
   const share = Math.max(usedBytes / limitBytes, heap.used_heap_size / heap.heap_size_limit);
-  return { share, limitBytes };
+  return { share, limitBytes, heapLimitBytes: heap.heap_size_limit };
 }
 
 /** On Linux, Node needs a file of /proc for this. Without it, only what V8 holds is counted. */

@@ -100,6 +100,7 @@ export function readVersion(from: WireReader, end: number): pb.Version {
 
 export function writeChanges(to: WireWriter, it: Init<pb.Changes>): number {
   const end = to.size;
+  if (it.charge !== undefined) to.uint32(74, writeCharge(to, it.charge));
   if (it.isQuiescent !== undefined && it.isQuiescent !== false) to.bool(64, it.isQuiescent);
   if (it.lastOutcome !== undefined && it.lastOutcome !== 0) to.double(57, it.lastOutcome);
   if (it.lastSequence !== undefined && it.lastSequence !== 0) to.double(49, it.lastSequence);
@@ -112,8 +113,8 @@ export function writeChanges(to: WireWriter, it: Init<pb.Changes>): number {
 }
 
 export function readChanges(from: WireReader, end: number): pb.Changes {
-  from.count(8);
-  const it: pb.Changes = { $typeName: "spillway.queues.v1.Changes", records: undefined, index: 0, version: undefined, base: undefined, proposedIn: 0, lastSequence: 0, lastOutcome: 0, isQuiescent: false };
+  from.count(9);
+  const it: pb.Changes = { $typeName: "spillway.queues.v1.Changes", records: undefined, index: 0, version: undefined, base: undefined, proposedIn: 0, lastSequence: 0, lastOutcome: 0, isQuiescent: false, charge: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.records = queues_queues.readRecords(from, from.end()); break;
     case 17: it.index = from.double(); break;
@@ -123,6 +124,7 @@ export function readChanges(from: WireReader, end: number): pb.Changes {
     case 49: it.lastSequence = from.double(); break;
     case 57: it.lastOutcome = from.double(); break;
     case 64: it.isQuiescent = from.bool(); break;
+    case 74: it.charge = readCharge(from, from.end()); break;
     default: from.skip(tag);
   }
   return it;
@@ -130,6 +132,8 @@ export function readChanges(from: WireReader, end: number): pb.Changes {
 
 export function writeConfirmed(to: WireWriter, it: Init<pb.Confirmed>): number {
   const end = to.size;
+  if (it.others !== undefined) to.uint32(42, writeCharge(to, it.others));
+  if (it.limit !== undefined) to.uint32(34, writeCharge(to, it.limit));
   if (it.index !== undefined && it.index !== 0) to.double(25, it.index);
   if (it.stream !== undefined && it.stream !== 0) to.uint32(16, it.stream);
   if (it.primarySince !== undefined && it.primarySince !== 0) to.double(9, it.primarySince);
@@ -137,12 +141,32 @@ export function writeConfirmed(to: WireWriter, it: Init<pb.Confirmed>): number {
 }
 
 export function readConfirmed(from: WireReader, end: number): pb.Confirmed {
-  from.count(3);
-  const it: pb.Confirmed = { $typeName: "spillway.queues.v1.Confirmed", primarySince: 0, stream: 0, index: 0 };
+  from.count(5);
+  const it: pb.Confirmed = { $typeName: "spillway.queues.v1.Confirmed", primarySince: 0, stream: 0, index: 0, limit: undefined, others: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.primarySince = from.double(); break;
     case 16: it.stream = from.uint32(); break;
     case 25: it.index = from.double(); break;
+    case 34: it.limit = readCharge(from, from.end()); break;
+    case 42: it.others = readCharge(from, from.end()); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeCharge(to: WireWriter, it: Init<pb.Charge>): number {
+  const end = to.size;
+  if (it.totalBytes !== undefined && it.totalBytes !== 0) to.double(17, it.totalBytes);
+  if (it.heapBytes !== undefined && it.heapBytes !== 0) to.double(9, it.heapBytes);
+  return to.size - end;
+}
+
+export function readCharge(from: WireReader, end: number): pb.Charge {
+  from.count(2);
+  const it: pb.Charge = { $typeName: "spillway.queues.v1.Charge", heapBytes: 0, totalBytes: 0 };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 9: it.heapBytes = from.double(); break;
+    case 17: it.totalBytes = from.double(); break;
     default: from.skip(tag);
   }
   return it;

@@ -32,7 +32,7 @@ export interface DemandSettings {
   };
   /** Limits of the queue, and what it survives. */
   readonly queue: {
-    /** Most items that the queue may have at once: ready, delayed and leased. 1 to 1,000,000. @default 10,000 */
+    /** Most items that the queue may have at once: ready, delayed and leased. 1 to 1,000,000. @default 100,000 */
     readonly maxItems: number;
     /** Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue. 1 to 1,000,000. */
     readonly maxItemsPerKey?: number;
@@ -168,7 +168,7 @@ export const demandSettings: Settings<DemandSettings> = {
       name: "queue",
       is: "group",
       fields: [
-        { name: "maxItems", is: "number", isWhole: true, min: 1, max: 1000000, otherwise: 10000 },
+        { name: "maxItems", is: "number", isWhole: true, min: 1, max: 1000000, otherwise: 100000 },
         { name: "maxItemsPerKey", is: "number", isWhole: true, min: 1, max: 1000000 },
         { name: "maxBytes", is: "bytes", min: 1024, max: 17179869184, otherwise: 268435456 },
         { name: "overflow", is: "choice", of: ["refuse", "wait"], otherwise: "refuse" },

@@ -129,7 +129,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   QUEUE_FULL: {
     title: "Queue full",
     meaning:
-      "The queue has as many items or bytes as the Demand allows, or the sidecar is short of memory.",
+      "The queue has as many items or bytes as the Demand allows, or its primary or backup has no memory for more.",
     remedy:
       "Try again after `Retry-After`. If it happens often, start more workers, or raise `queue.maxItems` or `queue.maxBytes` of the Demand, or the annotation `spillway.dev/memory-limit`. The message says which.",
   },

@@ -25,6 +25,7 @@ import { droppedOutcome, isTicket, lostItem, type TicketParts } from "../core/ti
 import { explanationViewOf } from "../service/explanation-view.ts";
 import { createHostPump, type HostComponents } from "./host-components.ts";
 import { decodeToDemand, encodeToProvider } from "../wire/work-messages.ts";
+import type { MemoryLedger } from "./memory-ledger.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
 import { PendingCalls, refusalOf } from "./pending-calls.ts";
 import { noReply, uncommitted, whyNotInQueue } from "./host-refusals.ts";
@@ -55,6 +56,8 @@ export interface DemandHostEvents {
   primaryChanged(): void;
   /** The terms of all replicated queues of the node. */
   terms(): readonly Term[];
+  /** The charges of all Demands of the node. */
+  readonly ledger: MemoryLedger;
 }
 
 /** A drain that takes longer warns of its items, because the process may be killed first. */
@@ -93,6 +96,7 @@ export class DemandHost implements ChannelHandler {
   #standIn: DemandQueue | undefined;
   #removedUntilMs = Infinity;
   #isShortOfMemory = false;
+  #declineWarnAtMs = -Infinity;
   #hasMissingItems = false;
   /** It stays set between two subscriptions, so that a reader that reconnects misses nothing. */
   #watchesAll = false;
@@ -113,7 +117,11 @@ export class DemandHost implements ChannelHandler {
     this.#factory = new QueueFactory(components, () => this.#prepared);
     this.#disk = this.#factory.openDisk();
     this.#pod = this.#factory.createPod(
-      { terms: () => events.terms(), createQueue: (queueId) => this.#createQueue(queueId) },
+      {
+        terms: () => events.terms(),
+        memory: () => events.ledger.memoryFor(this.name),
+        createQueue: (queueId) => this.#createQueue(queueId),
+      },
       this.#disk?.read({ isCleared: replaced?.isReplicated === false }),
     );
     this.outcomes = new OutcomeStreams({
@@ -411,7 +419,8 @@ export class DemandHost implements ChannelHandler {
 
   /** Passes a memory sample to the queue. See the input `memory` of `DemandInput`. */
   memorySampled(isShort: boolean, dropBytes: number): void {
-    if (isShort === this.#isShortOfMemory && dropBytes === 0) return;
+    // An add that waits needs a tick to notice that another Demand has made room.
+    if (isShort === this.#isShortOfMemory && dropBytes === 0 && !this.lacksMemory) return;
     this.#isShortOfMemory = isShort;
     const maxBytes = this.#added.bytes - dropBytes;
     this.#added.trim({ ...this.options.retention, maxBytes }, this.#components.clock.nowMs());
@@ -449,6 +458,7 @@ export class DemandHost implements ChannelHandler {
       void this.#disk?.clear();
     } else if (!this.isReplicated) this.#pump.flush();
     this.#pump.close();
+    this.#events.ledger.delete(this.name);
     this.#unwatch?.();
     this.podChannels.close();
     if (mayContinue) for (const it of this.backpressure.channels) channels.close(it);
@@ -481,7 +491,11 @@ export class DemandHost implements ChannelHandler {
         pod.begin(nowMs);
       },
       take: (input, nowMs) => pod.take(input, nowMs),
-      finish: (nowMs) => pod.finish(nowMs),
+      finish: (nowMs) => {
+        const effects = pod.finish(nowMs);
+        this.#events.ledger.set(this.name, pod.charge);
+        return effects;
+      },
       nextDeadlineMs: () => pod.nextDeadlineMs(),
     };
   }
@@ -591,6 +605,8 @@ export class DemandHost implements ChannelHandler {
         return this.podChannels.send(effect.to, effect.message);
       case "writeReplica":
         return void this.#disk?.write(effect).then((written) => this.#pump.later(written));
+      case "fillDeclined":
+        return this.#warnOfDecline(effect);
       case "requestTerm":
         return this.#reportToAuthority(effect.request);
       case "reportChanged":
@@ -599,6 +615,18 @@ export class DemandHost implements ChannelHandler {
       default:
         assertNever(effect);
     }
+  }
+
+  #warnOfDecline({ charge, memory }: Extract<QueuePodEffect, { type: "fillDeclined" }>): void {
+    const { logger, clock } = this.#components;
+    if (clock.nowMs() < this.#declineWarnAtMs) return;
+    this.#declineWarnAtMs = clock.nowMs() + 60_000;
+    const needed = { heapBytes: charge.heapBytes, totalBytes: charge.totalBytes };
+    logger.warn(
+      { demand: this.name, needed, others: memory.others, limit: memory.limit },
+      "this pod has no memory for a replica of the queue, and so cannot be its backup. " +
+        "Raise the annotation spillway.dev/memory-limit",
+    );
   }
 
   #addedItemEnded(entry: OutcomeEntry): void {

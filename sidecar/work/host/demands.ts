@@ -17,6 +17,7 @@ import type {
   ProducerService,
   Unsubscribe,
 } from "../service/work-service.ts";
+import { addCharges, exceededPart, noCharge } from "../core/memory-charge.ts";
 import { invalidTicket } from "../core/refusal.ts";
 import { droppedOutcome, parseTicket, type TicketParts } from "../core/ticket.ts";
 import { truncatePage } from "../service/item-pages.ts";
@@ -24,6 +25,7 @@ import type { MemorySample } from "../../../runtime/process/memory-alarm.ts";
 import { Scheduler } from "../../../runtime/engine/scheduler.ts";
 import { DemandHost, type DemandHostEvents } from "./demand-host.ts";
 import type { HostComponents } from "./host-components.ts";
+import { MemoryLedger } from "./memory-ledger.ts";
 import type { OutcomeWaiters } from "./outcome-streams.ts";
 import type { PreparedDemand } from "./work-options.ts";
 
@@ -31,6 +33,9 @@ import type { PreparedDemand } from "./work-options.ts";
  * The shares of the memory limit that are guaranteed to open and to ended items, over all queues.
  */
 const guaranteedShares = { open: 1 / 8, ended: 1 / 32 } as const;
+
+/** The share of the memory limit that one sample evicts to make room for adds. */
+const evictionShare = 1 / 256;
 
 export interface DemandsComponents extends HostComponents {
   readonly waiters: OutcomeWaiters<ItemInfo>;
@@ -49,12 +54,14 @@ export interface DemandsComponents extends HostComponents {
 export class Demands {
   readonly #components: DemandsComponents;
   readonly #hosts = new Map<string, DemandHost>();
+  readonly #ledger: MemoryLedger;
   readonly #drops: Scheduler;
   readonly #stopSamples: (() => void) | undefined;
   #isClosed = false;
 
   constructor(components: DemandsComponents) {
     this.#components = components;
+    this.#ledger = new MemoryLedger(components);
     this.#stopSamples = components.memory?.listen((sample) => this.#memorySampled(sample));
     this.#drops = new Scheduler({
       ...components,
@@ -267,11 +274,32 @@ export class Demands {
     const lackingBytes = isLacking ? Math.max(0, guaranteedShares.open * limitBytes - open) : 0;
     const maxBytes = Math.max(0, ended - guaranteedShares.ended * limitBytes);
     let remainingBytes = Math.min(level === "critical" ? excessBytes : lackingBytes, maxBytes);
+    const inTheWay = this.#hostInTheWay(hosts);
+    const stepBytes = Math.min(evictionShare * limitBytes, maxBytes);
     for (const host of hosts) {
-      const dropBytes = Math.min(remainingBytes, host.bytes.ended);
-      remainingBytes -= dropBytes;
+      const wantedBytes = host === inTheWay ? Math.max(remainingBytes, stepBytes) : remainingBytes;
+      const dropBytes = Math.min(wantedBytes, host.bytes.ended);
+      remainingBytes = Math.max(0, remainingBytes - dropBytes);
       host.memorySampled(level !== "ok", dropBytes);
     }
+  }
+
+  /**
+   * The same rule for the charge. At a backup, only the queue's own ended items are in the way.
+   * @param hosts those with the most ended items come first.
+   * @returns the host whose ended items keep an add out, although open items are below their share.
+   */
+  #hostInTheWay(hosts: readonly DemandHost[]): DemandHost | undefined {
+    const { self, clock } = this.#components;
+    for (const host of hosts) {
+      const pod = host.queue.fullPod(clock.nowMs());
+      if (pod === undefined) continue;
+      const rivals = pod.nodeId === self.nodeId ? hosts : [host];
+      const open = rivals.reduce((sum, it) => addCharges(sum, it.queue.openCharge), noCharge);
+      const limit = addCharges(noCharge, pod.limit, guaranteedShares.open);
+      if (exceededPart(open, { ...pod, limit, others: noCharge }) === undefined) return rivals[0];
+    }
+    return undefined;
   }
 
   /** See `DemandHost.stopping`. */
@@ -329,6 +357,7 @@ export class Demands {
     if (host !== undefined) this.#drop(host);
     const { waiters, onChange, primaryChanged } = this.#components;
     const events: DemandHostEvents = {
+      ledger: this.#ledger,
       providersChanged: onChange,
       itemEnded: (ticket, viewOf) => waiters.wake(ticket, viewOf),
       terms: () => [...this.#hosts.values()].flatMap((it) => (it.isReplicated && it.term) || []),

@@ -11,7 +11,7 @@ import { LogSlots } from "./log-slots.ts";
 import type { PreparedDemand } from "./work-options.ts";
 
 /** The parts of a pod that its host supplies. */
-interface HostParts extends Pick<QueuePodComponents, "createQueue"> {
+interface HostParts extends Required<Pick<QueuePodComponents, "createQueue" | "memory">> {
   readonly terms: () => readonly Term[];
 }
 
@@ -51,7 +51,7 @@ export class QueueFactory {
     return store && new LogSlots(demand, { ...this.#components, store });
   }
 
-  createPod({ terms, createQueue }: HostParts, stored: StoredReplica | undefined): QueuePod {
+  createPod({ terms, ...parts }: HostParts, stored: StoredReplica | undefined): QueuePod {
     const { self, random } = this.#components;
     const tickets = (): Tickets => this.tickets;
     const components = {
@@ -60,7 +60,7 @@ export class QueueFactory {
       isGroupOfOne: !this.#isReplicated,
       spread: { demand: this.#prepared().name, terms },
       options: () => this.#prepared().options,
-      createQueue,
+      ...parts,
       get tickets() {
         return tickets();
       },

@@ -23,6 +23,7 @@ import { attemptBytes, truncateAttempts, withoutStack } from "./item-attempts.ts
 import { ticketOf } from "./item-snapshot.ts";
 import { Limiter } from "./limiter.ts";
 import { maxExcerptBytes } from "../core/limits.ts";
+import { addCharges, type Charge, chargeOf, recordBytes } from "../core/memory-charge.ts";
 import { OutcomeLog } from "./outcome-log.ts";
 import { ReadyQueue } from "./ready-queue.ts";
 import { Receipts } from "./receipts.ts";
@@ -91,6 +92,8 @@ export class ItemStore {
   #times: ItemTimes | undefined;
   #pendingBytes = 0;
   #attemptBytes = 0;
+  /** The memory of the keys of open items, and of the idempotency keys of ended ones. */
+  readonly #keyBytes = { open: 0, ended: 0 };
   #lastOrder = 0;
   #lastPosition = 0;
   #lastOutcome = 0;
@@ -124,6 +127,25 @@ export class ItemStore {
   get endedBytes(): number {
     const { sizeBytes, excerptBytes } = this.#outcomes;
     return sizeBytes + excerptBytes + this.#dead.sizeBytes + this.retainedKeys.sizeBytes;
+  }
+
+  /** See core/memory-charge.ts. */
+  get charge(): Charge {
+    const [outcomes, dead] = [this.#outcomes, this.#dead];
+    const payloadBytes = outcomes.payloadBytes + dead.payloadBytes;
+    const heapBytes =
+      (outcomes.size + dead.size) * recordBytes.item +
+      (this.records.size + this.receipts.detached.size) * recordBytes.other +
+      (outcomes.sizeBytes + dead.sizeBytes - payloadBytes) +
+      (this.#keyBytes.ended + this.retainedKeys.keyBytes);
+    return addCharges(this.openCharge, chargeOf(heapBytes, payloadBytes + outcomes.excerptBytes));
+  }
+
+  /** The part of `charge` that cannot be evicted. */
+  get openCharge(): Charge {
+    const keyBytes = this.#keyBytes.open + this.limiter.sizeBytes + this.ready.uniqueKeys.sizeBytes;
+    const heapBytes = this.pendingItems * recordBytes.item + this.#attemptBytes + keyBytes;
+    return chargeOf(heapBytes, this.#pendingBytes);
   }
 
   /** The number of the last outcome, or 0. */
@@ -329,6 +351,7 @@ export class ItemStore {
     this.#changed?.add(item.sequence);
     if (item.state === "leased") this.#endAttempt(item, nowMs);
     this.#close(item);
+    this.#keyBytes.ended += textBytes(item.idempotencyKey);
     this.#leaveState(item);
     item.state = state;
     item.outcome = outcome;
@@ -383,6 +406,7 @@ export class ItemStore {
     this.#changed?.add(item.sequence);
     this.#dead.remove(item);
     this.#deadCounts.remove(item);
+    this.#keyBytes.ended -= textBytes(item.idempotencyKey);
     this.ready.uniqueKeys.removeDead(item);
     item.outcome = undefined;
     item.attempts = this.#truncate(item.attempts);
@@ -489,6 +513,9 @@ export class ItemStore {
   }
 
   #countPending(item: Item, change: 1 | -1): void {
+    const ownBytes = textBytes(item.idempotencyKey) + textBytes(item.uniqueKey);
+    const sharedBytes = textBytes(item.orderingKey) + textBytes(item.fairnessKey);
+    this.#keyBytes.open += change * (ownBytes + sharedBytes);
     this.#pendingBytes += change * item.request.length;
     if (item.attempts.length > 0) this.#attemptBytes += change * attemptBytes(item);
   }
@@ -557,6 +584,7 @@ export class ItemStore {
   #remove(known: KnownItem): void {
     if (this.#ownsKey(known)) this.#releaseKey(known);
     this.#items.delete(known.sequence);
+    this.#keyBytes.ended -= textBytes(known.idempotencyKey);
     this.receipts.itemDropped(known.sequence);
     this.#changed?.add(known.sequence);
     const ticket = known instanceof Item ? known.ticket : known.foreignTicket;
@@ -605,6 +633,10 @@ function dueTimeOf(item: Item): number {
     default:
       return Infinity;
   }
+}
+
+function textBytes(text: string | undefined): number {
+  return 2 * (text?.length ?? 0);
 }
 
 function resetAttempts(item: Item): void {

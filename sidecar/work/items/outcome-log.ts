@@ -37,6 +37,7 @@ export class OutcomeLog {
   #first = 0;
   #live = 0;
   #bytes = 0;
+  #payloadBytes = 0;
   #excerptBytes = 0;
   /** No entry up to this outcome number has an excerpt. */
   #strippedThrough = 0;
@@ -69,6 +70,11 @@ export class OutcomeLog {
     return this.#bytes;
   }
 
+  /** The part of `sizeBytes` that is not on the heap: results, and the requests of dead items. */
+  get payloadBytes(): number {
+    return this.#payloadBytes;
+  }
+
   get excerptBytes(): number {
     return this.#excerptBytes;
   }
@@ -81,7 +87,7 @@ export class OutcomeLog {
     );
     if (known instanceof EndedItem) this.#batchDueAtMs = nowMs + evictionBatch.delayMs;
     this.#live += 1;
-    this.#bytes += sizeOf(known);
+    this.#count(known, 1);
     this.#excerptBytes += excerptSizeOf(known);
   }
 
@@ -89,7 +95,7 @@ export class OutcomeLog {
   remove(item: KnownItem): void {
     this.#entries[this.#lowerBound(item.outcomeNumber - 1)] = item.outcomeNumber;
     this.#live -= 1;
-    this.#bytes -= sizeOf(item);
+    this.#count(item, -1);
     this.#compact();
   }
 
@@ -119,7 +125,7 @@ export class OutcomeLog {
       const known = itemOf(entry);
       this.#dropFirst();
       this.#live -= 1;
-      this.#bytes -= sizeOf(known);
+      this.#count(known, -1);
       this.#excerptBytes -= excerptSizeOf(known);
       this.#dropped += 1;
       out ??= [];
@@ -168,6 +174,13 @@ export class OutcomeLog {
       if (isLive(entry)) out.push(itemOf(entry));
     }
     return out;
+  }
+
+  #count(known: KnownItem, change: 1 | -1): void {
+    const requestBytes = known instanceof EndedItem ? 0 : known.request.length;
+    const resultBytes = known.outcome?.kind === "result" ? known.outcome.result.length : 0;
+    this.#bytes += change * sizeOf(known);
+    this.#payloadBytes += change * (requestBytes + resultBytes);
   }
 
   /** Whether an excess may wait. That of dead items never does. */

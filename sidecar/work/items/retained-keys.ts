@@ -63,6 +63,11 @@ export class RetainedKeys {
     return this.#sizeBytes;
   }
 
+  /** The part of `sizeBytes` that the keys themselves take. */
+  get keyBytes(): number {
+    return this.#sizeBytes - this.#byAge.size * entryOverheadBytes;
+  }
+
   get(key: string): KeyedAdd | undefined {
     return this.#byKey.get(key);
   }

@@ -7,23 +7,25 @@ import type {
   DemandReply,
 } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
-import { formatUsage, fullRetryMs, keyFullRefusal, memoryAdvice } from "./queue-full.ts";
+import {
+  fullRetryMs,
+  hasMemory,
+  isWithin,
+  keyFullRefusal,
+  limitRefusal,
+  memoryRefusal,
+} from "./queue-full.ts";
 import { defaultPriority, validateItem, validateTimes } from "./item-validation.ts";
 import { EndedItem, hasFailedAndWaits, type KnownItem, Item, type ItemInit } from "../core/item.ts";
 import { failureOf } from "../items/item-attempts.ts";
 import { ticketOf } from "../items/item-snapshot.ts";
 import { hasCode } from "../items/message-groups.ts";
+import type { Growth } from "../core/memory-charge.ts";
 import type { AddId } from "../items/receipts.ts";
 import { removedDemand, type WorkRefusal } from "../core/refusal.ts";
 import type { ScheduledQueue } from "../items/schedules.ts";
 import { droppedOutcome } from "../core/ticket.ts";
 import { debounceAfter, latestStartMs } from "../items/unique-keys.ts";
-
-/**
- * A queue's limits while memory is short. Not zero, so that one full queue does not stop the
- * others.
- */
-const lowMemoryLimits = { maxItems: 100, maxBytes: 1_048_576 } as const;
 
 type Call<T extends DemandInput["type"]> = Extract<DemandInput, { readonly type: T }>;
 
@@ -38,6 +40,13 @@ export class DemandCalls {
 
   get waiters(): number {
     return this.#waiting.size;
+  }
+
+  /** The growth of an add that waits for memory, or was refused for it in the last 10 s. */
+  lack(nowMs: number): Growth | undefined {
+    const { refusedForMemory, refusedFullAtMs } = this.#state;
+    const refused = nowMs < refusedFullAtMs + 10_000 ? refusedForMemory?.growth : undefined;
+    return this.#lackOf(this.#waiting.first()) ?? refused;
   }
 
   add(input: Call<"add">, nowMs: number): void {
@@ -65,10 +74,8 @@ export class DemandCalls {
     if (this.#replyToDuplicate(add, nowMs) || this.#refuseIfKeyFull(add)) return;
     if (this.#waiting.size === 0 && this.#canAdd(add)) {
       this.#accept(add, nowMs);
-    } else if (queue.overflow === "refuse") {
-      this.#refuseFull(call, this.#queueFull(), nowMs);
-    } else if (!this.#waiting.enqueue(add, queue)) {
-      this.#refuseFull(call, this.#tooManyWaiters(), nowMs);
+    } else if (queue.overflow === "refuse" || !this.#waiting.enqueue(add, queue)) {
+      this.#refuseAdd(call, add, nowMs);
     }
   }
 
@@ -127,7 +134,8 @@ export class DemandCalls {
   refuseWaiting(): void {
     for (let add = this.#waiting.first(); add !== undefined; add = this.#waiting.first()) {
       this.#waiting.remove(add);
-      for (const call of add.calls) this.#refuse(call, this.#closedRefusal() ?? this.#queueFull());
+      for (const call of add.calls)
+        this.#refuse(call, this.#closedRefusal() ?? limitRefusal(this.#state));
     }
   }
 
@@ -171,7 +179,7 @@ export class DemandCalls {
     } else if (refusal !== undefined) {
       this.#refuse(call, refusal);
     } else if (!this.#hasCapacity(item.request.length)) {
-      this.#refuseFull(call, this.#queueFull(), nowMs);
+      this.#refuseFull(call, limitRefusal(this.#state), nowMs);
     } else {
       this.#state.store.redrive(item, nowMs);
       this.#reply(call, { kind: "redriven", sequence, state: item.state });
@@ -385,27 +393,36 @@ export class DemandCalls {
     return this.#state.components.digestOf(request);
   }
 
-  /** A new item also needs memory. A redriven item does not, because it is already stored. */
-  #canAdd(add: WaitingAdd): boolean {
-    const sizeBytes = add.request.length;
+  #growthOf(add: WaitingAdd): Growth {
     const replaced = this.#replaceable(add);
-    if (replaced !== undefined) {
-      const { store, options } = this.#state;
-      const { maxBytes } = options.queue;
-      const room = store.isShortOfMemory ? Math.min(maxBytes, lowMemoryLimits.maxBytes) : maxBytes;
-      return sizeBytes - replaced.request.length <= Math.max(0, room - store.pendingBytes);
-    }
-    const hasMemory =
-      !this.#state.store.isShortOfMemory || this.#hasCapacity(sizeBytes, lowMemoryLimits);
-    return hasMemory && this.#hasCapacity(sizeBytes);
+    const bytes = add.request.length - (replaced?.request.length ?? 0);
+    return { items: replaced === undefined ? 1 : 0, bytes };
   }
 
-  #hasCapacity(
-    sizeBytes: number,
-    limits: { readonly maxItems: number; readonly maxBytes: number } = this.#state.options.queue,
-  ): boolean {
-    const { pendingItems, pendingBytes } = this.#state.store;
-    return pendingItems < limits.maxItems && pendingBytes + sizeBytes <= limits.maxBytes;
+  /** A new item also needs memory. A redriven item does not, because it is already stored. */
+  #canAdd(add: WaitingAdd): boolean {
+    const [state, growth] = [this.#state, this.#growthOf(add)];
+    return isWithin(state, growth, state.options.queue) && hasMemory(state, growth);
+  }
+
+  #hasCapacity(bytes: number): boolean {
+    return isWithin(this.#state, { items: 1, bytes }, this.#state.options.queue);
+  }
+
+  /** The growth of an add that only memory keeps out. */
+  #lackOf(add: WaitingAdd | undefined): Growth | undefined {
+    const [state, growth] = [this.#state, add && this.#growthOf(add)];
+    if (growth === undefined || !isWithin(state, growth, state.options.queue)) return undefined;
+    return hasMemory(state, growth) ? undefined : growth;
+  }
+
+  #refuseAdd(call: number, add: WaitingAdd, nowMs: number): void {
+    const state = this.#state;
+    const growth = this.#lackOf(this.#waiting.first() ?? add);
+    const [full, advice = ""] = growth ? memoryRefusal(state, growth) : [limitRefusal(state)];
+    const waits = state.options.queue.overflow !== "refuse";
+    this.#refuseFull(call, waits ? this.#tooManyWaiters() : full, nowMs);
+    state.refusedForMemory = growth && { growth, advice };
   }
 
   #closedRefusal(): WorkRefusal | undefined {
@@ -413,21 +430,6 @@ export class DemandCalls {
     if (removed) return removedDemand(name);
     if (!draining && !closed) return undefined;
     return { code: "DRAINING", detail: `The Demand ${name} is ending and takes no more items.` };
-  }
-
-  #queueFull(): WorkRefusal {
-    const { store, options } = this.#state;
-    const { isShortOfMemory } = store;
-    const { maxItems, maxBytes } = isShortOfMemory ? lowMemoryLimits : options.queue;
-    const next = isShortOfMemory ? memoryAdvice : "Try again later, or add providers";
-    const byCount = store.pendingItems >= maxItems;
-    return {
-      code: "QUEUE_FULL",
-      detail: `The queue ${formatUsage(this.#state)}. ${next}.`,
-      bound: byCount ? maxItems : maxBytes,
-      value: byCount ? store.pendingItems : store.pendingBytes,
-      retryAfterMs: fullRetryMs,
-    };
   }
 
   #tooManyWaiters(): WorkRefusal {
@@ -458,7 +460,7 @@ export class DemandCalls {
   #refuseFull(call: number, refusal: WorkRefusal, nowMs: number): void {
     this.#state.counters.refusedFull += 1;
     this.#state.refusedFullAtMs = nowMs;
-    this.#state.wasRefusedForMemory = this.#state.store.isShortOfMemory;
+    this.#state.refusedForMemory = undefined;
     this.#refuse(call, refusal);
   }
 

@@ -92,6 +92,8 @@ import { sameContract } from "../core/contract-cache.ts";
 import { failureOf, lastAttempts } from "../items/item-attempts.ts";
 import { toRecord } from "./item-record.ts";
 import { itemInfoOf, ticketOf, ticketPartsOf } from "../items/item-snapshot.ts";
+import { bytesBeyondReserve, type Charge, type PodMemory } from "../core/memory-charge.ts";
+import { fullPod } from "./queue-full.ts";
 import { providersOf, toProvider } from "../core/messages.ts";
 import type { DemandComponents } from "../core/ports.ts";
 import type { ScheduleStatus } from "../items/schedules.ts";
@@ -109,6 +111,9 @@ export interface QueueNumbers {
   readonly lastSequence: number;
   readonly lastOutcome: number;
 }
+
+/** Ended items up to this size are never evicted because of the charge. */
+const guaranteedEndedBytes = 8 * 1_048_576;
 
 /** The minimum interval between announcements of changed provider counts. */
 const announcePeriodMs = 200;
@@ -158,6 +163,7 @@ export class DemandQueue {
     // Trim first, so that an outcome can be read until the next tick even under the tightest
     // limits.
     store.trim(options, nowMs);
+    if (store.endedBytes > guaranteedEndedBytes) this.#evictBeyondReserve(nowMs);
     for (let item = store.due(nowMs); item !== undefined; item = store.due(nowMs)) {
       this.#onItemTimer(item, nowMs);
     }
@@ -280,9 +286,28 @@ export class DemandQueue {
 
   /** Whether a caller waits for memory, or was refused for it in the last 10 s. */
   lacksMemory(nowMs: number): boolean {
-    const { store, wasRefusedForMemory, refusedFullAtMs } = this.#state;
-    const isRefused = wasRefusedForMemory && nowMs < refusedFullAtMs + 10_000;
-    return isRefused || (store.isShortOfMemory && this.#calls.waiters > 0);
+    return this.#calls.lack(nowMs) !== undefined;
+  }
+
+  /** The pod whose limit still keeps that caller's item out, if one does. */
+  fullPod(nowMs: number): PodMemory | undefined {
+    const growth = this.#calls.lack(nowMs);
+    return growth && fullPod(this.#state, growth);
+  }
+
+  /** See core/memory-charge.ts. */
+  get charge(): Charge {
+    return this.#state.store.charge;
+  }
+
+  /** The part of `charge` that cannot be evicted. */
+  get openCharge(): Charge {
+    return this.#state.store.openCharge;
+  }
+
+  /** Names the pods that the queue must fit in. */
+  setMemories(memories: readonly PodMemory[]): void {
+    this.#state.memories = memories;
   }
 
   /** The memory of open requests, their keys and errors, and of ended items and retained keys. */
@@ -541,6 +566,15 @@ export class DemandQueue {
     ) {
       state.providersChanged = true;
     }
+  }
+
+  /** An ended item is charged several times its `endedBytes`, so each tick takes only a part. */
+  #evictBeyondReserve(nowMs: number): void {
+    const { store, memories } = this.#state;
+    const { charge } = store;
+    const excessBytes = Math.max(0, ...memories.map((it) => bytesBeyondReserve(charge, it)));
+    const dropBytes = Math.min(excessBytes / 4, store.endedBytes - guaranteedEndedBytes);
+    if (dropBytes > 0) store.evictEnded(dropBytes, nowMs);
   }
 
   #close(input: Extract<DemandInput, { readonly type: "close" }>, nowMs: number): void {

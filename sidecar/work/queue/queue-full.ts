@@ -1,6 +1,15 @@
-/** Messages that describe a full queue. */
+/** Decides whether a queue is full, and describes it. */
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import type { DemandState } from "./demand-state.ts";
+import {
+  addCharges,
+  type Charge,
+  chargeOf,
+  exceededPart,
+  type Growth,
+  type PodMemory,
+  recordBytes,
+} from "../core/memory-charge.ts";
 import { isRecent } from "../core/recent-errors.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 
@@ -23,13 +32,82 @@ export function keyFullRefusal(
   return { code: "QUEUE_FULL", detail, bound, value, retryAfterMs: fullRetryMs };
 }
 
-/** The advice for a queue that counts as full although it is below its own limits. */
-export const memoryAdvice =
-  "The sidecar is short of memory. Start more providers, or raise the annotation " +
-  "spillway.dev/memory-limit";
+/** A queue below these limits never lacks memory, so that one full queue does not stop others. */
+const exemptLimits = { maxItems: 100, maxBytes: 1_048_576 } as const;
+
+export function isWithin(
+  { store }: DemandState,
+  { items, bytes }: Growth,
+  limits: { readonly maxItems: number; readonly maxBytes: number },
+): boolean {
+  if (items === 0) return bytes <= Math.max(0, limits.maxBytes - store.pendingBytes);
+  return store.pendingItems < limits.maxItems && store.pendingBytes + bytes <= limits.maxBytes;
+}
+
+/** The pod in which the queue would not fit after this growth. See core/memory-charge.ts. */
+export function fullPod(state: DemandState, growth: Growth): PodMemory | undefined {
+  if (state.memories.length === 0 || isWithin(state, growth, exemptLimits)) return undefined;
+  const charge = chargeAfter(state, growth);
+  return state.memories.find((it) => exceededPart(charge, it) !== undefined);
+}
+
+export function hasMemory(state: DemandState, growth: Growth): boolean {
+  if (state.store.isShortOfMemory) return isWithin(state, growth, exemptLimits);
+  return fullPod(state, growth) === undefined;
+}
+
+function chargeAfter({ store }: DemandState, { items, bytes }: Growth): Charge {
+  return addCharges(store.charge, chargeOf(items * recordBytes.item, bytes));
+}
+
+/** The refusal of an add that exceeds `queue.maxItems` or `queue.maxBytes`. */
+export function limitRefusal(state: DemandState): WorkRefusal {
+  const { maxItems, maxBytes } = state.options.queue;
+  const { pendingItems, pendingBytes } = state.store;
+  const [field, bound, value] =
+    pendingItems >= maxItems
+      ? (["maxItems", maxItems, pendingItems] as const)
+      : (["maxBytes", maxBytes, pendingBytes] as const);
+  const advice = `Try again later, add providers, or raise queue.${field}`;
+  return fullRefusal(state, { advice, bound, value });
+}
+
+/** The refusal of an add for which `hasMemory` is false. @returns it, and its advice for status. */
+export function memoryRefusal(state: DemandState, growth: Growth): [WorkRefusal, string] {
+  const self = state.components.self.nodeId;
+  const raise =
+    "Start more providers, or raise the annotation spillway.dev/memory-limit of that pod";
+  const pod = fullPod(state, growth);
+  const charge = chargeAfter(state, growth);
+  const part = pod && exceededPart(charge, pod);
+  if (pod === undefined || part === undefined) {
+    const advice = `The sidecar of ${self} is short of memory. ${raise}`;
+    const { pendingItems, pendingBytes } = state.store;
+    const usage =
+      pendingItems >= exemptLimits.maxItems
+        ? { bound: exemptLimits.maxItems, value: pendingItems }
+        : { bound: exemptLimits.maxBytes, value: pendingBytes };
+    return [fullRefusal(state, { advice, ...usage }), advice];
+  }
+  const [bound, value] = [pod.limit[part], charge[part] + pod.others[part]];
+  const where = `${pod.nodeId === self ? "primary" : "backup"} ${pod.nodeId}`;
+  const amount = `${String(value)} bytes of ${part === "heapBytes" ? "heap" : "memory"}`;
+  const advice =
+    `With one more, the queues at its ${where} would take ${amount} ` +
+    `(${String(pod.others[part])} for other Demands), and the limit is ${String(bound)}. ${raise}`;
+  return [fullRefusal(state, { advice, bound, value }), advice];
+}
+
+function fullRefusal(
+  state: DemandState,
+  { advice, ...usage }: { readonly advice: string; readonly bound: number; readonly value: number },
+): WorkRefusal {
+  const detail = `The queue ${formatUsage(state)}. ${advice}.`;
+  return { code: "QUEUE_FULL", detail, ...usage, retryAfterMs: fullRetryMs };
+}
 
 /** For example: "has 2 of 10 items and 300 of 1000 bytes". */
-export function formatUsage({ store, options }: DemandState): string {
+function formatUsage({ store, options }: DemandState): string {
   const { maxItems, maxBytes } = options.queue;
   return (
     `has ${String(store.pendingItems)} of ${String(maxItems)} items and ` +
@@ -47,8 +125,7 @@ export function formatFullRefusals(state: DemandState, nowMs: number): string | 
   if (!isRecent(refusedFullAtMs, nowMs)) return undefined;
   return (
     `the last item was refused ${formatSeconds(nowMs - refusedFullAtMs)} ago, and the queue ${formatUsage(state)}. ` +
-    (state.wasRefusedForMemory
-      ? memoryAdvice
-      : "Start more providers, or raise queue.maxItems and queue.maxBytes of the Demand")
+    (state.refusedForMemory?.advice ??
+      "Start more providers, or raise queue.maxItems and queue.maxBytes of the Demand")
   );
 }

@@ -12,6 +12,8 @@ import type { Member, QueueVersion } from "../../terms/queue-term.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import { countErrorChars } from "../items/item-attempts.ts";
 import { maxExcerptBytes } from "../core/limits.ts";
+import type { PodMemory } from "../core/memory-charge.ts";
+import { chargeToMessage } from "./pod-messages.ts";
 import { recordAt } from "./replica-log.ts";
 
 /** The limits of one message. A single larger record gets a message of its own. */
@@ -60,6 +62,8 @@ export class BackupStream {
   phase: StreamPhase = { name: "filling" };
   /** The replica is the queue as it was after this tick. */
   confirmedTick = -1;
+  /** As of the pod's last confirmation. */
+  memory: PodMemory | undefined;
   /** The changed items that are not sent yet, in the order of their first change. */
   readonly #unsent: Set<number>;
   /** The large request in the last record that was sent for a sequence. */
@@ -223,6 +227,7 @@ export class BackupStream {
       base: this.#lastIndex === 1 ? this.#base : undefined,
       proposedIn: this.phase.name === "proposed" ? this.phase.inTerm : 0,
       isQuiescent: this.#hasQuiesced,
+      charge: chargeToMessage(queue.charge),
       ...queue.numbers,
     });
   }

@@ -5,6 +5,7 @@ import type { Member, TermRequest } from "../../terms/queue-term.ts";
 import type { TermNotice } from "../../terms/term-authority.ts";
 import type { DemandEffect, DemandInput } from "../queue/demand-events.ts";
 import type { ItemInfo } from "../core/item.ts";
+import type { Charge, PodMemory } from "../core/memory-charge.ts";
 import type { ReplicaWrite, ReplicaWritten } from "./replica-log.ts";
 
 export type PodMessageKind = Exclude<PodMessage["kind"], { case: undefined }>;
@@ -67,6 +68,8 @@ export type QueuePodEffect =
   | { readonly type: "requestTerm"; readonly request: TermRequest }
   /** `report()` has changed, and perhaps `term`. Tell the authority, and announce the primary. */
   | { readonly type: "reportChanged" }
+  /** This pod has no memory for a replica of this charge. It follows each attempt to fill it. */
+  | { readonly type: "fillDeclined"; readonly charge: Charge; readonly memory: PodMemory }
   /** An item that this pod added has ended. `item` is undefined if the queue does not have it. */
   | {
       readonly type: "addedItemEnded";

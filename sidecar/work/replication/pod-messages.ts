@@ -1,16 +1,22 @@
-/** Converts terms to their messages, and splits long lists into messages. */
+/** Converts terms and charges to their messages, and splits long lists into messages. */
 import { create } from "@bufbuild/protobuf";
 import {
+  type Charge as ChargeMessage,
   type Term as TermMessage,
   TermSchema,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { Term } from "../../terms/queue-term.ts";
+import type { Charge } from "../core/memory-charge.ts";
 
 /** The limits of one message. A single larger entry gets a message of its own. */
 const messageLimits = { entries: 500, bytes: 262_144 } as const;
 
 export function termToMessage(term: Term): TermMessage {
   return create(TermSchema, term);
+}
+
+export function chargeToMessage({ heapBytes, totalBytes }: Charge): ChargeMessage {
+  return { $typeName: "spillway.queues.v1.Charge", heapBytes, totalBytes };
 }
 
 /** Splits a list, in order, into parts that each fit in a message. */

@@ -1,5 +1,6 @@
 /** The phases of a `QueuePod`, which queue-pod.ts explains, its times and its components. */
 import type { Member, QueueVersion, Term } from "../../terms/queue-term.ts";
+import type { PodMemory } from "../core/memory-charge.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { ForwarderComponents } from "./forwarder.ts";
@@ -52,6 +53,8 @@ export interface QueuePodComponents extends ForwarderComponents {
   readonly isGroupOfOne?: boolean;
   /** @default the pod has no other Demands */
   readonly spread?: SpreadComponents | undefined;
+  /** The pod's memory. `isCritical`: it is short for other reasons. @default it has no limit */
+  readonly memory?: () => (PodMemory & { readonly isCritical: boolean }) | undefined;
   /** How many records a tick converts between queue and replica. @default 250 */
   readonly sliceRecords?: number | undefined;
   /** Makes an empty queue with the current options, this `queueId` and the same `tickets`. */

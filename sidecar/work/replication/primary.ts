@@ -9,6 +9,7 @@ import {
   type Term,
 } from "../../terms/queue-term.ts";
 import { memberOf } from "../../terms/term-messages.ts";
+import type { PodMemory } from "../core/memory-charge.ts";
 import type { DemandEffect } from "../queue/demand-events.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import { UncommittedEffects } from "../queue/uncommitted-effects.ts";
@@ -31,6 +32,7 @@ interface PrimaryComponents {
   readonly witnesses: Witnesses;
   readonly log: ReplicaLog | undefined;
   readonly isGroupOfOne: boolean;
+  readonly memory: () => PodMemory | undefined;
 }
 
 export class Primary {
@@ -41,6 +43,7 @@ export class Primary {
   readonly #witnesses: Witnesses;
   readonly #log: ReplicaLog | undefined;
   readonly #isGroupOfOne: boolean;
+  readonly #memory: () => PodMemory | undefined;
   readonly #uncommitted = new UncommittedEffects<PrimaryEffect>();
   readonly #cooldownsUntilMs = new Map<NodeId, number>();
   /** The channels and calls whose other ends must learn it if this pod loses the queue. */
@@ -60,7 +63,7 @@ export class Primary {
   /** @param start.base the version of the replica that the queue was restored from. */
   constructor(
     queue: DemandQueue,
-    { witnesses, log, isGroupOfOne }: PrimaryComponents,
+    { witnesses, log, isGroupOfOne, memory }: PrimaryComponents,
     start: { readonly term: Term; readonly base: QueueVersion | undefined; readonly nowMs: number },
   ) {
     this.queue = queue;
@@ -70,6 +73,7 @@ export class Primary {
     this.#term = start.term;
     this.#lastTickMs = start.nowMs;
     this.#isGroupOfOne = isGroupOfOne;
+    this.#memory = memory;
     queue.trackChanges(!isGroupOfOne || log !== undefined);
     queue.holdGrants();
     const { backup } = start.term;
@@ -137,6 +141,7 @@ export class Primary {
     // The workers of a group of one need no acknowledgement of a renewal.
     if (isStalled && !this.#isGroupOfOne) this.queue.markStalled(nowMs);
     this.#lastTickMs = nowMs;
+    this.#updateMemories();
     this.queue.begin(nowMs);
   }
 
@@ -195,11 +200,14 @@ export class Primary {
     return [...messages, ...effects, ...this.adds.takeDiskRefusals(nowMs)];
   }
 
-  confirm(from: Member, { primarySince, stream: number, index }: Confirmed, nowMs: number): void {
+  confirm(from: Member, confirmed: Confirmed, nowMs: number): void {
+    const { primarySince, stream: number, index, limit, others } = confirmed;
     const stream = this.#streams.find((it) => it.number === number && isSameMember(it.peer, from));
     if (stream === undefined || primarySince !== this.#term.primarySince) return;
     if (index > 0) {
       stream.confirm(index, nowMs);
+      stream.memory = limit && others && { nodeId: from.nodeId, limit, others };
+      this.#updateMemories();
     } else if (stream.phase.name === "named") {
       this.#streams = this.#streams.filter((it) => it !== stream);
       this.#open(stream.peer).phase = stream.phase;
@@ -265,8 +273,15 @@ export class Primary {
     return { channels: this.#channels, calls: this.#calls };
   }
 
+  #updateMemories(): void {
+    const memories = [this.#memory(), ...this.#streams.map(({ memory }) => memory)];
+    this.queue.setMemories(memories.filter((it) => it !== undefined));
+  }
+
   /** Whether nothing waits for the time to pass. Leases need the ticks to notice a stall. */
   #isIdle(nowMs: number): boolean {
+    // Only a confirmation tells that the backup has room again.
+    if (this.queue.lacksMemory(nowMs)) return false;
     const isSettled = ({ phase, peer }: BackupStream): boolean =>
       phase.name === "named" && this.#witnesses.isStaying(peer);
     const willRetry = [...this.#cooldownsUntilMs.values()].some((untilMs) => untilMs > nowMs);

@@ -52,6 +52,9 @@
  * pod that is the primary again ignores what was sent to it in its earlier time, because those adds
  * may have finished elsewhere, and their receipts may be gone.
  *
+ * **Memory.** A queue accepts only what fits at its backup too, and a pod declines a fill that does
+ * not fit (../core/memory-charge.ts).
+ *
  * **Disks.** Dedicated pods may also store the queue on disks (replica-log.ts).
  *
  * **A group of one.** With `Memory` and `Disk`, each pod has its own queue, and is its own
@@ -71,7 +74,7 @@
  *
  * **Invariants.**
  * - Every pod that may take over has every committed change.
- * - A pod retains an old replica until a term has a backup again.
+ * - A pod retains an old replica until a term has a backup again, or a fill needs its memory.
  *
  * **Failures.**
  * - A pod is silent: its partner asks for a term without it. A pod that hears no third pod waits
@@ -96,11 +99,13 @@ import {
 } from "../../terms/queue-term.ts";
 import { termFromMessage } from "../../terms/term-messages.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
+import { bytesBeyondReserve, type Charge, noCharge } from "../core/memory-charge.ts";
 import type { TicketParts } from "../core/ticket.ts";
 import { UncommittedEffects } from "../queue/uncommitted-effects.ts";
 import { Forwarder } from "./forwarder.ts";
 import { ownTerm, takeAsGroupOfOne } from "./group-of-one.ts";
 import type { Outgoing, PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";
+import { chargeToMessage } from "./pod-messages.ts";
 import { PodOutbox } from "./pod-outbox.ts";
 import {
   defaultSliceRecords,
@@ -138,7 +143,6 @@ export class QueuePod {
   /** The last part of the report, once this pod has left. */
   #farewell: Pick<PodReport, "hasLeft" | "deadItems"> | undefined;
   #isRemoved = false;
-  #isShortOfMemory = false;
   #heartbeatAtMs = 0;
   /** Since when the primary has not responded to adds, or has been disconnected. */
   #unansweredSinceMs = Infinity;
@@ -233,6 +237,11 @@ export class QueuePod {
   /** The adds that wait for the primary, and the effects that wait for the backup. */
   get pendingBytes(): number {
     return this.#forwarder.pendingBytes + (this.#primary?.uncommittedBytes ?? 0);
+  }
+
+  /** The charge of this pod's queue, or of its replicas. */
+  get charge(): Charge {
+    return this.queue?.charge ?? this.#replica.charge;
   }
 
   /** Whether the next tick is due at once, to continue a change of role. */
@@ -453,7 +462,6 @@ export class QueuePod {
     if (input.type === "remove" || input.type === "configure") {
       this.#isRemoved = input.type === "remove";
     }
-    if (input.type === "memory") this.#isShortOfMemory = input.isShort;
     if (input.type === "message") this.#witnesses.heardWorker(nowMs);
     if (phase.name === "primary") phase.primary.take(input, nowMs);
     else if ("deferred" in phase) phase.deferred.push(input);
@@ -514,11 +522,17 @@ export class QueuePod {
       return;
     }
     // The primary takes the silence for a refusal, and tries another pod.
-    const isUnfit = this.#isShortOfMemory || this.#log?.isFailing(nowMs) === true;
-    if (isUnfit && Replica.isNewFill(changes)) return;
+    if (Replica.isNewFill(changes) && this.#declines(changes, nowMs)) return;
     const hadReplica = this.#replica.version !== undefined;
     const value = this.#replica.receive(changes, term, nowMs);
     if (value === undefined) return;
+    const memory = this.#components.memory?.();
+    if (memory !== undefined) {
+      value.limit = chargeToMessage(memory.limit);
+      value.others = chargeToMessage(memory.others);
+      const isTooLarge = bytesBeyondReserve(this.#replica.charge, memory) > 0;
+      if (isTooLarge && this.#phase.name !== "backup") this.#replica.dropOld();
+    }
     this.#filledUntilMs = nowMs + 2 * heartbeatMs;
     const kind = { case: "confirmed", value } as const;
     const position = this.#log && { tick: 0, write: this.#log.lastWrite };
@@ -529,9 +543,19 @@ export class QueuePod {
     } else if (changes.proposedIn === term.number) {
       this.#phase = { name: "backup", heardAtMs: nowMs };
       this.#outbox.push({ type: "reportChanged" });
-    } else if (!hadReplica && this.#replica.version !== undefined) {
+    } else if (hadReplica !== (this.#replica.version !== undefined)) {
       this.#outbox.push({ type: "reportChanged" });
     }
+  }
+
+  #declines({ charge = chargeToMessage(noCharge) }: Changes, nowMs: number): boolean {
+    if (this.#log?.isFailing(nowMs) === true) return true;
+    // A backup already has about this queue, and shares its payloads with the fill.
+    const memory = this.#phase.name === "backup" ? undefined : this.#components.memory?.();
+    if (memory === undefined) return false;
+    const isUnfit = memory.isCritical || bytesBeyondReserve(charge, memory) > 0;
+    if (isUnfit) this.#outbox.push({ type: "fillDeclined", charge, memory });
+    return isUnfit;
   }
 
   #learn(term: Term, nowMs: number): void {
@@ -589,7 +613,8 @@ export class QueuePod {
     if (phase.name !== "restoring" || this.#replica.isConverting || term === undefined) return;
     const { queue, base, deferred } = phase;
     if (base !== undefined) queue.resume(nowMs);
-    const components = { witnesses: this.#witnesses, log: this.#log, isGroupOfOne };
+    const memory = () => this.#components.memory?.();
+    const components = { witnesses: this.#witnesses, log: this.#log, memory, isGroupOfOne };
     const primary = new Primary(queue, components, { term, base, nowMs });
     this.#phase = { name: "primary", primary, hasPaused: false };
     this.#outbox.push({ type: "reportChanged" });

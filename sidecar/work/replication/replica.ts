@@ -2,6 +2,7 @@
 import type { Records } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Changes, Confirmed } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { QueueVersion, Term } from "../../terms/queue-term.ts";
+import { type Charge, chargeOf, noCharge, recordBytes } from "../core/memory-charge.ts";
 import type { RestoredRecord } from "../items/state-records.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import {
@@ -20,6 +21,7 @@ const deliveryGap = 1_000;
 
 /** The queue as it was after one tick. */
 interface Snapshot extends ReplicaState {
+  readonly charge: Charge;
   readonly items: Map<number, TimedRecord>;
 }
 
@@ -29,6 +31,10 @@ interface Stream {
   /** The items of the snapshot, or a new map while the stream fills one. */
   readonly items: Map<number, TimedRecord>;
   index: number;
+  /** The charge of the whole queue, however much of it has arrived. */
+  charge: Charge;
+  /** The payloads of a fill that it does not share with the snapshot. */
+  ownBytes: number;
   /** Messages with a part of a tick's changes. They must not reach the snapshot on their own. */
   readonly staged: { readonly records: Records["records"]; readonly atMs: number }[];
 }
@@ -58,7 +64,11 @@ export class Replica {
 
   constructor(log: ReplicaLog | undefined, stored: StoredReplica | undefined) {
     this.#log = log;
-    this.#snapshot = stored?.state && { ...stored.state, items: stored.items };
+    this.#snapshot = stored?.state && {
+      ...stored.state,
+      items: stored.items,
+      charge: estimate(stored),
+    };
   }
 
   get version(): QueueVersion | undefined {
@@ -69,6 +79,14 @@ export class Replica {
   get size(): number {
     const [complete, filling] = [this.#snapshot?.items, this.#stream?.items];
     return (complete?.size ?? 0) + (filling === complete ? 0 : (filling?.size ?? 0));
+  }
+
+  /** A charge allows for each record twice, so a second replica adds only payloads. */
+  get charge(): Charge {
+    const [old, fill] = [this.#snapshot?.charge ?? noCharge, this.#fill];
+    if (fill === undefined) return old;
+    const payloadBytes = Math.max(payloadOf(fill.charge), payloadOf(old) + fill.ownBytes);
+    return chargeOf(Math.max(old.heapBytes, fill.charge.heapBytes), payloadBytes);
   }
 
   /** Whether this message would begin a second replica, or a first. */
@@ -95,11 +113,20 @@ export class Replica {
       if (index !== 1 || this.isLaterThan(term)) return undefined;
       const items = this.#baseOf(changes);
       if (items === undefined) return response;
-      stream = { primarySince, number: records.stream, items, index: 0, staged: [] };
+      stream = {
+        primarySince,
+        number: records.stream,
+        items,
+        index: 0,
+        staged: [],
+        charge: noCharge,
+        ownBytes: 0,
+      };
       this.#stream = stream;
     }
     if (index === stream.index + 1) {
       stream.index = index;
+      stream.charge = changes.charge ?? noCharge;
       stream.staged.push({ records: records.records, atMs: nowMs });
       const numbers = { lastSequence: changes.lastSequence, lastOutcome: changes.lastOutcome };
       const at = { queueId: term.queueId, version: { primarySince, tick: version.tick }, numbers };
@@ -125,7 +152,7 @@ export class Replica {
    * must not change any more. The replica counts as complete at once, and can take changes.
    */
   copy(queue: DemandQueue, at: Pick<Snapshot, "queueId" | "version">, nowMs: number): void {
-    this.#snapshot = { ...at, numbers: queue.numbers, items: new Map() };
+    this.#snapshot = { ...at, numbers: queue.numbers, items: new Map(), charge: queue.charge };
     this.#beginCopy(queue, this.#snapshot, nowMs);
   }
 
@@ -148,8 +175,21 @@ export class Replica {
   }
 
   drop(): void {
-    this.#snapshot = undefined;
     this.#stream = undefined;
+    this.#dropSnapshot();
+  }
+
+  /** Makes room for the replica that is being filled, if there is one. */
+  dropOld(): void {
+    if (this.#fill !== undefined) this.#dropSnapshot();
+  }
+
+  get #fill(): Stream | undefined {
+    return this.#stream?.items === this.#snapshot?.items ? undefined : this.#stream;
+  }
+
+  #dropSnapshot(): void {
+    this.#snapshot = undefined;
     this.#copying = undefined;
     this.#conversion = undefined;
   }
@@ -198,11 +238,14 @@ export class Replica {
   #apply(stream: Stream, state: ReplicaState | undefined): void {
     const isFill = stream.items !== this.#snapshot?.items;
     if (!isFill && state === undefined) return;
-    const stored = stream.staged
-      .splice(0)
-      .map((it) => storeRecords(stream.items, it.records, it.atMs));
-    if (state !== undefined) this.#snapshot = { ...state, items: stream.items };
-    if (isFill && state !== undefined) this.#copying = this.#conversion = undefined;
+    const { items, charge } = stream;
+    const stored = stream.staged.splice(0).map((it) => storeRecords(items, it.records, it.atMs));
+    const old = isFill ? this.#snapshot?.items : undefined;
+    if (old !== undefined) {
+      for (const it of stored.flat()) stream.ownBytes += share(Number(it.sequence), old, items);
+    }
+    if (isFill && state !== undefined) this.#dropSnapshot();
+    if (state !== undefined) this.#snapshot = { ...state, items, charge };
     if (!isFill && this.#copying !== undefined) {
       for (const { sequence } of stored.flat()) this.#copying.changed.add(Number(sequence));
     }
@@ -219,6 +262,49 @@ export class Replica {
     const isSame = version?.primarySince === base.primarySince && version.tick === base.tick;
     return isSame ? items : undefined;
   }
+}
+
+function payloadOf({ heapBytes, totalBytes }: Charge): number {
+  return totalBytes - heapBytes;
+}
+
+/** The charge of a replica from a disk, until a primary tells it. */
+function estimate({ items }: StoredReplica): Charge {
+  let payloadBytes = 0;
+  for (const { record } of items.values()) payloadBytes += record.request.length;
+  return chargeOf(items.size * recordBytes.item, payloadBytes);
+}
+
+/**
+ * Lets a record of a fill use what the old replica already has: its request, or the whole record of
+ * a key or a receipt, which never changes.
+ * @returns the bytes of its payloads that are not shared.
+ */
+function share(sequence: number, old: Snapshot["items"], items: Snapshot["items"]): number {
+  const [before, record] = [old.get(sequence), items.get(sequence)?.record];
+  if (record === undefined) return 0;
+  const { request, outcome } = record;
+  const resultBytes = outcome?.kind.case === "result" ? outcome.kind.value.length : 0;
+  if (before === undefined || !hasSameBytes(before.record.request, request)) {
+    return request.length + resultBytes;
+  }
+  record.request = before.record.request;
+  const isConstant = record.state === "key" || record.state === "receipt";
+  const isSame = isConstant && identifying.every((it) => record[it] === before.record[it]);
+  // The ticket of a key's record is its primary's, and means nothing.
+  if (isSame && (record.state === "key" || record.ticket === before.record.ticket)) {
+    items.set(sequence, before);
+  }
+  return resultBytes;
+}
+
+/** The fields that tell one key or receipt from another. */
+const identifying = ["state", "idempotencyKey", "receiptFor", "producerId", "addNumber"] as const;
+
+function hasSameBytes(one: Uint8Array, other: Uint8Array): boolean {
+  if (one.length !== other.length) return false;
+  for (let index = 0; index < one.length; index++) if (one[index] !== other[index]) return false;
+  return true;
 }
 
 function* recordsOf({ items }: Snapshot, hasLeases: boolean): Generator<RestoredRecord> {

@@ -6,6 +6,8 @@ import { podMessageCodec } from "../../../proto/gen/codecs/queues-replication.ts
 import {
   type AddResult,
   type Changes,
+  type Charge,
+  type Confirmed,
   type Forward,
   type Member,
   type PodMessage,
@@ -37,7 +39,7 @@ export function decodePodMessage(bytes: Uint8Array): PodMessage | undefined {
   const isValid =
     (term === undefined || isValidTerm(term)) &&
     (kind.case !== "changes" || isValidChanges(kind.value)) &&
-    (kind.case !== "confirmed" || isCounter(kind.value.index)) &&
+    (kind.case !== "confirmed" || isValidConfirmed(kind.value)) &&
     (kind.case !== "forward" || isValidForward(kind.value)) &&
     (kind.case !== "results" || isValidResults(kind.value));
   return isValid ? message : undefined;
@@ -66,10 +68,19 @@ function isValidChanges(changes: Changes): boolean {
   const { records, version, base, index, proposedIn, lastSequence, lastOutcome } = changes;
   return (
     [index, proposedIn, lastSequence, lastOutcome].every(isCounter) &&
+    isValidCharge(changes.charge) &&
     isValidVersion(version) &&
     isValidVersion(base ?? version) &&
     records?.records.every(isValidRecord) === true
   );
+}
+
+function isValidConfirmed({ index, limit, others }: Confirmed): boolean {
+  return isCounter(index) && isValidCharge(limit) && isValidCharge(others);
+}
+
+function isValidCharge(charge: Charge | undefined): boolean {
+  return charge === undefined || (isCounter(charge.heapBytes) && isCounter(charge.totalBytes));
 }
 
 function isValidForward({ round, adds, watched }: Forward): boolean {

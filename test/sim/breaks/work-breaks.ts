@@ -82,8 +82,8 @@ export const workBreaks: readonly SourceBreak[] = [
   {
     name: "queue-unbounded",
     checker: "bounds",
-    file: "sidecar/work/queue/demand-calls.ts",
-    from: "pendingItems < limits.maxItems && ",
+    file: "sidecar/work/queue/queue-full.ts",
+    from: "store.pendingItems < limits.maxItems && ",
     to: "",
   },
   {

@@ -52,7 +52,7 @@ describe("a resource as it is sent to a sidecar", () => {
       maxProviders: 1_000,
       lease: { duration: "45s", maxRuntime: "10m" },
       retry: { maxAttempts: 35, backoff: { initial: "200ms", max: "10m", factor: 2 } },
-      queue: { maxItems: 10_000, maxBytes: "256Mi", overflow: "Refuse", durability: "Replicated" },
+      queue: { maxItems: 100_000, maxBytes: "256Mi", overflow: "Refuse", durability: "Replicated" },
       deadLetter: { maxAge: "24h" },
       retention: {
         maxItems: 10_000,

@@ -20,7 +20,7 @@ const demandDefaults = {
   maxProviders: 10,
   lease: { durationMs: 45_000, maxRuntimeMs: 600_000 },
   retry: { maxAttempts: 35, backoff: { initialMs: 200, maxMs: 600_000, factor: 2 } },
-  queue: { maxItems: 10_000, maxBytes: 268_435_456, overflow: "refuse", durability: "memory" },
+  queue: { maxItems: 100_000, maxBytes: 268_435_456, overflow: "refuse", durability: "memory" },
   deadLetter: { maxAgeMs: 86_400_000 },
   retention: {
     maxItems: 10_000,

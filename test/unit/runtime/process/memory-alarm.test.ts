@@ -8,7 +8,7 @@ function rig({ collectMs = 0, idleUntilMs = 0 } = {}) {
   const time = new FakeTime();
   const startMs = time.nowMs();
   const used = { live: 0.1, garbage: 0, collections: 0 };
-  const read = () => ({ share: used.live + used.garbage, limitBytes });
+  const read = () => ({ share: used.live + used.garbage, limitBytes, heapLimitBytes: limitBytes });
   const clock = { nowMs: () => time.nowMs() + used.collections * collectMs };
   const collect = (): void => {
     used.garbage = 0;

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/replication.proto.
  */
 export const file_spillway_queues_v1_replication: GenFile = /*@__PURE__*/
-  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSKMAwoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIABIyCglyZXN0b3JpbmcYCCABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuUmVzdG9yaW5nSABCBgoEa2luZCKwAQoEVGVybRIOCgZudW1iZXIYASABKAESEAoIcXVldWVfaWQYAiABKAESKwoHcHJpbWFyeRgDIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISFQoNcHJpbWFyeV9zaW5jZRgEIAEoARIqCgZiYWNrdXAYBSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuTWVtYmVyEhYKDmZpbmlzaGVkX3NpbmNlGAYgASgBIi4KBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhMKC2luY2FybmF0aW9uGAIgASgBIi4KB1ZlcnNpb24SFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIMCgR0aWNrGAIgASgBIvcBCgdDaGFuZ2VzEiwKB3JlY29yZHMYASABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuUmVjb3JkcxINCgVpbmRleBgCIAEoARIsCgd2ZXJzaW9uGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SKQoEYmFzZRgEIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhMKC3Byb3Bvc2VkX2luGAUgASgBEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBEhQKDGlzX3F1aWVzY2VudBgIIAEoCCJBCglDb25maXJtZWQSFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIOCgZzdHJlYW0YAiABKA0SDQoFaW5kZXgYAyABKAEiBwoFUHJvYmUiBwoFQWxpdmUiCwoJUmVzdG9yaW5nIqABCgdGb3J3YXJkEg0KBXJvdW5kGAEgASgBEi4KBGFkZHMYAiADKAsyIC5zcGlsbHdheS5xdWV1ZXMudjEuRm9yd2FyZGVkQWRkEhEKCWFiYW5kb25lZBgDIAMoARIPCgd3YXRjaGVkGAQgAygJEhQKDGFja25vd2xlZGdlZBgFIAMoCRIcChR3YW50c191bmFja25vd2xlZGdlZBgGIAEoCCL+BAoMRm9yd2FyZGVkQWRkEg4KBm51bWJlchgBIAEoARIOCgZ0aWNrZXQYAiABKAkSDwoHcmVxdWVzdBgDIAEoDBIUCgxjb250cmFjdF90YWcYBCABKA0SEwoLcHJvZHVjZXJfaWQYBSABKAkSEgoKYWRkX251bWJlchgGIAEoARIZChFjb25maXJtZWRfdGhyb3VnaBgHIAEoARIRCglpc19yZXBlYXQYCCABKAgSEQoJaXNfbG9va3VwGAkgASgIEhwKD2lkZW1wb3RlbmN5X2tleRgKIAEoCUgAiAEBEhkKDG9yZGVyaW5nX2tleRgLIAEoCUgBiAEBEhUKCHByaW9yaXR5GAwgASgNSAKIAQESFQoIZGVsYXlfbXMYDSABKAFIA4gBARIYCgtkZWFkbGluZV9tcxgOIAEoAUgEiAEBEhgKC3RyYWNlcGFyZW50GA8gASgJSAWIAQESFgoJc3VibWl0dGVyGBAgASgJSAaIAQESGQoMZmFpcm5lc3Nfa2V5GBEgASgJSAeIAQESFwoKdW5pcXVlX2tleRgSIAEoCUgIiAEBEhwKD3J1bl9hdF9lcG9jaF9tcxgTIAEoAUgJiAEBEhcKD3dpdGhvdXRfb3V0Y29tZRgUIAEoCEISChBfaWRlbXBvdGVuY3lfa2V5Qg8KDV9vcmRlcmluZ19rZXlCCwoJX3ByaW9yaXR5QgsKCV9kZWxheV9tc0IOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50QgwKCl9zdWJtaXR0ZXJCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zIqcBCgdSZXN1bHRzEg0KBXJvdW5kGAEgASgBEisKBGFkZHMYAiADKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVzdWx0EisKBWVuZGVkGAMgAygLMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1JbmZvEhYKDnVuYWNrbm93bGVkZ2VkGAQgAygJEhsKE2VuZHNfdW5hY2tub3dsZWRnZWQYBSABKAgiawoJQWRkUmVzdWx0Eg4KBm51bWJlchgBIAEoARIOCgZ0aWNrZXQYAiABKAkSDQoFc3RhdGUYAyABKAkSLwoHcmVmdXNhbBgEIAEoCzIeLnNwaWxsd2F5LnF1ZXVlcy52MS5BZGRSZWZ1c2FsItABCgpBZGRSZWZ1c2FsEgwKBGNvZGUYASABKAkSDgoGZGV0YWlsGAIgASgJEhsKDnJldHJ5X2FmdGVyX21zGAMgASgBSACIAQESEgoFYm91bmQYBCABKAFIAYgBARIZCgx2YWx1ZV9udW1iZXIYBSABKAFIAogBARIZCgx2YWx1ZV9zdHJpbmcYBiABKAlIA4gBAUIRCg9fcmV0cnlfYWZ0ZXJfbXNCCAoGX2JvdW5kQg8KDV92YWx1ZV9udW1iZXJCDwoNX3ZhbHVlX3N0cmluZ2IGcHJvdG8z", [file_spillway_queues_v1_queues]);
+  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSKMAwoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIABIyCglyZXN0b3JpbmcYCCABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuUmVzdG9yaW5nSABCBgoEa2luZCKwAQoEVGVybRIOCgZudW1iZXIYASABKAESEAoIcXVldWVfaWQYAiABKAESKwoHcHJpbWFyeRgDIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISFQoNcHJpbWFyeV9zaW5jZRgEIAEoARIqCgZiYWNrdXAYBSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuTWVtYmVyEhYKDmZpbmlzaGVkX3NpbmNlGAYgASgBIi4KBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhMKC2luY2FybmF0aW9uGAIgASgBIi4KB1ZlcnNpb24SFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIMCgR0aWNrGAIgASgBIqMCCgdDaGFuZ2VzEiwKB3JlY29yZHMYASABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuUmVjb3JkcxINCgVpbmRleBgCIAEoARIsCgd2ZXJzaW9uGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SKQoEYmFzZRgEIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhMKC3Byb3Bvc2VkX2luGAUgASgBEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBEhQKDGlzX3F1aWVzY2VudBgIIAEoCBIqCgZjaGFyZ2UYCSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlIpgBCglDb25maXJtZWQSFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIOCgZzdHJlYW0YAiABKA0SDQoFaW5kZXgYAyABKAESKQoFbGltaXQYBCABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlEioKBm90aGVycxgFIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFyZ2UiMQoGQ2hhcmdlEhIKCmhlYXBfYnl0ZXMYASABKAESEwoLdG90YWxfYnl0ZXMYAiABKAEiBwoFUHJvYmUiBwoFQWxpdmUiCwoJUmVzdG9yaW5nIqABCgdGb3J3YXJkEg0KBXJvdW5kGAEgASgBEi4KBGFkZHMYAiADKAsyIC5zcGlsbHdheS5xdWV1ZXMudjEuRm9yd2FyZGVkQWRkEhEKCWFiYW5kb25lZBgDIAMoARIPCgd3YXRjaGVkGAQgAygJEhQKDGFja25vd2xlZGdlZBgFIAMoCRIcChR3YW50c191bmFja25vd2xlZGdlZBgGIAEoCCL+BAoMRm9yd2FyZGVkQWRkEg4KBm51bWJlchgBIAEoARIOCgZ0aWNrZXQYAiABKAkSDwoHcmVxdWVzdBgDIAEoDBIUCgxjb250cmFjdF90YWcYBCABKA0SEwoLcHJvZHVjZXJfaWQYBSABKAkSEgoKYWRkX251bWJlchgGIAEoARIZChFjb25maXJtZWRfdGhyb3VnaBgHIAEoARIRCglpc19yZXBlYXQYCCABKAgSEQoJaXNfbG9va3VwGAkgASgIEhwKD2lkZW1wb3RlbmN5X2tleRgKIAEoCUgAiAEBEhkKDG9yZGVyaW5nX2tleRgLIAEoCUgBiAEBEhUKCHByaW9yaXR5GAwgASgNSAKIAQESFQoIZGVsYXlfbXMYDSABKAFIA4gBARIYCgtkZWFkbGluZV9tcxgOIAEoAUgEiAEBEhgKC3RyYWNlcGFyZW50GA8gASgJSAWIAQESFgoJc3VibWl0dGVyGBAgASgJSAaIAQESGQoMZmFpcm5lc3Nfa2V5GBEgASgJSAeIAQESFwoKdW5pcXVlX2tleRgSIAEoCUgIiAEBEhwKD3J1bl9hdF9lcG9jaF9tcxgTIAEoAUgJiAEBEhcKD3dpdGhvdXRfb3V0Y29tZRgUIAEoCEISChBfaWRlbXBvdGVuY3lfa2V5Qg8KDV9vcmRlcmluZ19rZXlCCwoJX3ByaW9yaXR5QgsKCV9kZWxheV9tc0IOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50QgwKCl9zdWJtaXR0ZXJCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zIqcBCgdSZXN1bHRzEg0KBXJvdW5kGAEgASgBEisKBGFkZHMYAiADKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVzdWx0EisKBWVuZGVkGAMgAygLMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1JbmZvEhYKDnVuYWNrbm93bGVkZ2VkGAQgAygJEhsKE2VuZHNfdW5hY2tub3dsZWRnZWQYBSABKAgiawoJQWRkUmVzdWx0Eg4KBm51bWJlchgBIAEoARIOCgZ0aWNrZXQYAiABKAkSDQoFc3RhdGUYAyABKAkSLwoHcmVmdXNhbBgEIAEoCzIeLnNwaWxsd2F5LnF1ZXVlcy52MS5BZGRSZWZ1c2FsItABCgpBZGRSZWZ1c2FsEgwKBGNvZGUYASABKAkSDgoGZGV0YWlsGAIgASgJEhsKDnJldHJ5X2FmdGVyX21zGAMgASgBSACIAQESEgoFYm91bmQYBCABKAFIAYgBARIZCgx2YWx1ZV9udW1iZXIYBSABKAFIAogBARIZCgx2YWx1ZV9zdHJpbmcYBiABKAlIA4gBAUIRCg9fcmV0cnlfYWZ0ZXJfbXNCCAoGX2JvdW5kQg8KDV92YWx1ZV9udW1iZXJCDwoNX3ZhbHVlX3N0cmluZ2IGcHJvdG8z", [file_spillway_queues_v1_queues]);
 
 /**
  * A message from one pod of a Demand to another.
@@ -274,6 +274,13 @@ export type Changes = Message<"spillway.queues.v1.Changes"> & {
    * @generated from field: bool is_quiescent = 8;
    */
   isQuiescent: boolean;
+
+  /**
+   * The charge of the whole queue.
+   *
+   * @generated from field: spillway.queues.v1.Charge charge = 9;
+   */
+  charge?: Charge | undefined;
 };
 
 /**
@@ -309,6 +316,20 @@ export type Confirmed = Message<"spillway.queues.v1.Confirmed"> & {
    * @generated from field: double index = 3;
    */
   index: number;
+
+  /**
+   * The sender's limit for the queues and replicas of all its Demands. Absent: it has none.
+   *
+   * @generated from field: spillway.queues.v1.Charge limit = 4;
+   */
+  limit?: Charge | undefined;
+
+  /**
+   * The charge of its other Demands.
+   *
+   * @generated from field: spillway.queues.v1.Charge others = 5;
+   */
+  others?: Charge | undefined;
 };
 
 /**
@@ -317,6 +338,34 @@ export type Confirmed = Message<"spillway.queues.v1.Confirmed"> & {
  */
 export const ConfirmedSchema: GenMessage<Confirmed> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_replication, 5);
+
+/**
+ * An amount of memory. See sidecar/work/core/memory-charge.ts.
+ *
+ * @generated from message spillway.queues.v1.Charge
+ */
+export type Charge = Message<"spillway.queues.v1.Charge"> & {
+  /**
+   * The part on V8's heap.
+   *
+   * @generated from field: double heap_bytes = 1;
+   */
+  heapBytes: number;
+
+  /**
+   * With payloads.
+   *
+   * @generated from field: double total_bytes = 2;
+   */
+  totalBytes: number;
+};
+
+/**
+ * Describes the message spillway.queues.v1.Charge.
+ * Use `create(ChargeSchema)` to create a new message.
+ */
+export const ChargeSchema: GenMessage<Charge> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_replication, 6);
 
 /**
  * See PodMessage.probe.
@@ -331,7 +380,7 @@ export type Probe = Message<"spillway.queues.v1.Probe"> & {
  * Use `create(ProbeSchema)` to create a new message.
  */
 export const ProbeSchema: GenMessage<Probe> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 6);
+  messageDesc(file_spillway_queues_v1_replication, 7);
 
 /**
  * See PodMessage.alive.
@@ -346,7 +395,7 @@ export type Alive = Message<"spillway.queues.v1.Alive"> & {
  * Use `create(AliveSchema)` to create a new message.
  */
 export const AliveSchema: GenMessage<Alive> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 7);
+  messageDesc(file_spillway_queues_v1_replication, 8);
 
 /**
  * See PodMessage.restoring.
@@ -361,7 +410,7 @@ export type Restoring = Message<"spillway.queues.v1.Restoring"> & {
  * Use `create(RestoringSchema)` to create a new message.
  */
 export const RestoringSchema: GenMessage<Restoring> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 8);
+  messageDesc(file_spillway_queues_v1_replication, 9);
 
 /**
  * See PodMessage.forward.
@@ -417,7 +466,7 @@ export type Forward = Message<"spillway.queues.v1.Forward"> & {
  * Use `create(ForwardSchema)` to create a new message.
  */
 export const ForwardSchema: GenMessage<Forward> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 9);
+  messageDesc(file_spillway_queues_v1_replication, 10);
 
 /**
  * An add, with the options of spillway.app.v1.
@@ -571,7 +620,7 @@ export type ForwardedAdd = Message<"spillway.queues.v1.ForwardedAdd"> & {
  * Use `create(ForwardedAddSchema)` to create a new message.
  */
 export const ForwardedAddSchema: GenMessage<ForwardedAdd> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 10);
+  messageDesc(file_spillway_queues_v1_replication, 11);
 
 /**
  * See PodMessage.results.
@@ -621,7 +670,7 @@ export type Results = Message<"spillway.queues.v1.Results"> & {
  * Use `create(ResultsSchema)` to create a new message.
  */
 export const ResultsSchema: GenMessage<Results> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 11);
+  messageDesc(file_spillway_queues_v1_replication, 12);
 
 /**
  * The response to a forwarded add. With neither ticket nor refusal, the add waits for capacity.
@@ -663,7 +712,7 @@ export type AddResult = Message<"spillway.queues.v1.AddResult"> & {
  * Use `create(AddResultSchema)` to create a new message.
  */
 export const AddResultSchema: GenMessage<AddResult> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 12);
+  messageDesc(file_spillway_queues_v1_replication, 13);
 
 /**
  * Why an add was refused.
@@ -719,5 +768,5 @@ export type AddRefusal = Message<"spillway.queues.v1.AddRefusal"> & {
  * Use `create(AddRefusalSchema)` to create a new message.
  */
 export const AddRefusalSchema: GenMessage<AddRefusal> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 13);
+  messageDesc(file_spillway_queues_v1_replication, 14);
 

@@ -10,6 +10,7 @@ import {
 } from "../../../../../sidecar/terms/queue-term.ts";
 import type { AddOptions, DemandReply } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { DemandQueue } from "../../../../../sidecar/work/queue/demand-queue.ts";
+import { type Charge, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
 import {
   QueuePod,
@@ -38,6 +39,8 @@ export class PodsRig {
   isHeld: (from: string, to: string, message: PodMessage) => boolean = () => false;
   /** This pod runs no tick, as if it hung. */
   frozen: string | undefined;
+  /** A pod without an entry has no limit on its memory. */
+  readonly limits = new Map<string, Charge>();
   /** What arrives in place of a message. */
   carry: (message: PodMessage) => PodMessage | undefined = (message) => message;
   readonly effects: (QueuePodEffect & { readonly at: string })[] = [];
@@ -58,7 +61,12 @@ export class PodsRig {
           { name: "mails", contract, options },
           { ...shared, random, queueId: id, digestOf: (it) => it.join(), compareContracts },
         );
+      const memory = () => {
+        const limit = this.limits.get(nodeId);
+        return limit && { nodeId, limit, others: noCharge, isCritical: false };
+      };
       const engine = new QueuePod({
+        memory,
         ...shared,
         ...own,
         random,

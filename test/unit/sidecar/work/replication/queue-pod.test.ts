@@ -225,17 +225,6 @@ describe("backups", () => {
     expect(rig.queue.openItems).toBe(1);
   });
 
-  test("a pod that is short of memory is not filled, and blocks no add", () => {
-    const rig = new PodsRig();
-    rig.give("b", { type: "memory", isShort: true, dropBytes: 0 });
-    rig.add("a");
-    rig.set("ended", "c");
-    expect(rig.add("a")()).toMatchObject({ kind: "added" });
-    rig.wait(20_000);
-    expect(rig.term.backup).toBeUndefined();
-    expect(rig.pod("b").replicaRecords).toBe(0);
-  });
-
   test("an old replica continues as a new queue when the lone primary is lost", () => {
     const rig = new PodsRig();
     const kept = ticketOf(rig.add("b")());

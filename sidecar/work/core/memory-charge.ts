@@ -1,0 +1,83 @@
+/**
+ * The memory that queues are charged, so that a queue accepts only what it can hand over.
+ *
+ * **Problem.** A measurement shows what a queue takes now, at its primary. It must also fit at its
+ * backup, and during a change of role, when a pod has each record twice but each payload once.
+ *
+ * **Charge.** The primary computes the charge of its queue (items/item-store.ts), and sends it with
+ * its changes. Each pod adds up its queues and replicas (host/memory-ledger.ts). A backup sends its
+ * limit, and the charge of its other Demands, with each confirmation.
+ *
+ * **The limit** holds for adds. One is refused unless it fits at the primary and at every pod that
+ * has a replica or is being filled. A nearly empty queue is exempt, so that none starves another.
+ *
+ * **The reserve** is an eighth more. It takes what grows without an add (results and errors), and
+ * the adds that several primaries admit before they hear of each other. So a new pod with the same
+ * limit can take a full queue. Beyond the reserve:
+ * - a pod declines a fill, unless it is the backup already;
+ * - a pod that is being filled drops its old replica, unless it is the backup;
+ * - a primary evicts its oldest outcomes, dead items and keys.
+ *
+ * All other memory is only measured (runtime/process/memory-alarm.ts).
+ */
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+
+export interface Charge {
+  /** The part on V8's heap, which has a limit of its own: everything but payloads. */
+  readonly heapBytes: number;
+  readonly totalBytes: number;
+}
+
+/** The memory of a pod, as one of its Demands sees it. */
+export interface PodMemory {
+  readonly nodeId: NodeId;
+  /** For the queues and replicas of all its Demands. */
+  readonly limit: Charge;
+  /** The charge of its other Demands. */
+  readonly others: Charge;
+}
+
+/** The needs of an add. One that replaces the request of an item needs only the difference. */
+export interface Growth {
+  readonly items: 0 | 1;
+  readonly bytes: number;
+}
+
+/**
+ * The heap of a record without its strings and payloads. An item takes about 700 bytes in a queue
+ * and 800 in a replica, and a change of role doubles that. Two replicas share the record of a
+ * retained key or a receipt. A test compares these with the heap.
+ */
+export const recordBytes = { item: 2_048, other: 1_024 } as const;
+
+const reserveShare = 1 / 8;
+
+export const noCharge: Charge = { heapBytes: 0, totalBytes: 0 };
+
+export function chargeOf(heapBytes: number, payloadBytes: number): Charge {
+  return { heapBytes, totalBytes: heapBytes + payloadBytes };
+}
+
+export function addCharges(one: Charge, other: Charge, factor = 1): Charge {
+  return {
+    heapBytes: one.heapBytes + factor * other.heapBytes,
+    totalBytes: one.totalBytes + factor * other.totalBytes,
+  };
+}
+
+/** @returns the part of the pod's limit that a Demand with this charge would exceed, if any. */
+export function exceededPart(charge: Charge, memory: PodMemory): keyof Charge | undefined {
+  const { limit, others } = memory;
+  if (charge.heapBytes + others.heapBytes > limit.heapBytes) return "heapBytes";
+  return charge.totalBytes + others.totalBytes > limit.totalBytes ? "totalBytes" : undefined;
+}
+
+/** By how much a Demand with this charge would exceed even the pod's reserve, or 0. */
+export function bytesBeyondReserve(charge: Charge, { limit, others }: PodMemory): number {
+  const { heapBytes, totalBytes } = addCharges(
+    addCharges(charge, others),
+    limit,
+    -1 - reserveShare,
+  );
+  return Math.max(0, heapBytes, totalBytes);
+}

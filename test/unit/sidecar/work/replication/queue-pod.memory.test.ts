@@ -1,0 +1,87 @@
+/** The charge of a queue, compared with what its pods really take. */
+import { expect, test } from "vitest";
+import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
+import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
+import { collectGarbage } from "../../../../support/collect-garbage.ts";
+import { PodsRig } from "./pods-rig.ts";
+
+const mib = 1_048_576;
+
+/** Each pod has its own copy of what it receives. */
+function encodedRig(): PodsRig {
+  const rig = new PodsRig();
+  rig.carry = (message) => decodePodMessage(encodePodMessage(message));
+  return rig;
+}
+
+function usedHeapBytes(rig: PodsRig): number {
+  rig.effects.length = 0;
+  collectGarbage();
+  return process.memoryUsage().heapUsed;
+}
+
+test("two replicas of an item together take less heap than one is charged", () => {
+  const rig = encodedRig();
+  const beforeBytes = usedHeapBytes(rig);
+  for (let page = 0; page < 20; page++) {
+    const keyOf = (index: number) => `${String(page)}-${String(index)}`.padEnd(36, "-");
+    const inputs = Array.from({ length: 1_000 }, (_, index) =>
+      rig.addInput({ idempotencyKey: keyOf(index), withoutOutcome: true }, 8),
+    );
+    rig.give("b", ...inputs);
+  }
+  const heapBytes = usedHeapBytes(rig) - beforeBytes;
+  expect(rig.pod("c").charge).toMatchObject(rig.queue.charge);
+  expect(heapBytes).toBeLessThan(rig.queue.charge.heapBytes);
+  expect(heapBytes).toBeGreaterThan(rig.queue.charge.heapBytes / 2);
+});
+
+test("the charge returns to nothing when the items and their outcomes are gone", () => {
+  const rig = new PodsRig({
+    retention: { maxAgeMs: 1_000, keys: { maxItems: 9, maxAgeMs: 1_000 } },
+  });
+  rig.add("a", { idempotencyKey: "one", orderingKey: "a", fairnessKey: "b" }, 5_000);
+  rig.add("a", { uniqueKey: "c" }, 5_000);
+  rig.add("a", { uniqueKey: "c" }, 50);
+  for (const sequence of rig.queue.sequences())
+    rig.give("a", { type: "cancel", call: 99, sequence });
+  rig.wait(700_000);
+  expect(rig.queue.charge).toEqual({ heapBytes: 0, totalBytes: 0 });
+});
+
+/** `c` has an old replica of 20 MiB, and has got most of a new one with `changed` other items. */
+function refilled(changed: number): PodsRig {
+  const rig = encodedRig();
+  rig.limits.set("c", { heapBytes: 24 * mib, totalBytes: 24 * mib });
+  rig.limits.set("b", noCharge);
+  for (let count = 0; count < 20; count++) rig.add("a", {}, mib);
+  rig.isHeld = (from, to) => from === "c" || to === "c";
+  rig.wait(4_000);
+  expect(rig.term.backup).toBeUndefined();
+  for (const sequence of rig.queue.sequences().slice(0, changed)) {
+    rig.give("a", { type: "cancel", call: 99, sequence });
+    rig.add("a", {}, mib);
+  }
+  rig.release();
+  let records = 0;
+  rig.isHeld = (_, __, { kind }) => {
+    if (kind.case === "changes") records += kind.value.records?.records.length ?? 0;
+    return records > 17 + changed;
+  };
+  for (let count = 0; count < 200 && records === 0; count++) rig.wait(100);
+  return rig;
+}
+
+test("a pod that is filled again retains its old replica, and each payload only once", () => {
+  const rig = refilled(0);
+  expect(rig.pod("c").replicaRecords).toBeGreaterThan(35);
+  expect(rig.pod("c").report().replica).toBeDefined();
+  expect(rig.pod("c").charge.totalBytes).toBeLessThan(21 * mib);
+});
+
+test("a pod drops its old replica if the new one does not fit beside it", () => {
+  const rig = refilled(20);
+  expect(rig.pod("c").report().replica).toBeUndefined();
+  rig.release();
+  expect(rig.term.backup?.nodeId).toBe("c");
+});
