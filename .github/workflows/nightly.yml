@@ -22,6 +22,7 @@ jobs:
           - pods-install
           - pods-load
           - pods-operator
+          - pods-ordinary-day
           - pods-queues
           - pods-session-faults
           - pods-sessions

@@ -66,6 +66,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   "pods-install": pods("install"),
   "pods-load": pods("load"),
   "pods-operator": pods("operator"),
+  "pods-ordinary-day": pods("ordinary-day"),
   "pods-queues": pods("queues"),
   "pods-sessions": pods("sessions"),
   "pods-session-faults": pods("session-faults"),

@@ -1,0 +1,99 @@
+/** Rollouts of producers that go on adding, while a slow worker leaves a backlog. */
+import { beforeAll, expect, test } from "vitest";
+import { openedRig } from "../pod-cluster.ts";
+import { readPod } from "../pod-object.ts";
+import { apply, programPod } from "../program-pods.ts";
+import { ends } from "../route.ts";
+import { Day } from "./day.ts";
+import { installOnControlNode, nodeNames, producers, workers } from "./workloads.ts";
+
+beforeAll(installOnControlNode);
+
+/** Resets new connections from and to the peer port of the present pods. @returns what ends it. */
+function blockPeerPort({ namespace, timeline }: Day): () => void {
+  const reset = "-p tcp --syn --dport 17077 --jump REJECT --reject-with tcp-reset".split(" ");
+  const pods = [...timeline.pods.keys()].map((name) => readPod({ namespace, name }));
+  const rules = pods.flatMap(({ spec, status }) =>
+    ["--source", "--destination"].map((end) => ({
+      node: spec.nodeName,
+      rule: ["FORWARD", end, status.podIP, ...reset],
+    })),
+  );
+  for (const { node, rule } of rules) openedRig().iptables(node, ["--insert", ...rule]);
+  return () => {
+    for (const { node, rule } of rules.splice(0)) openedRig().iptables(node, ["--delete", ...rule]);
+  };
+}
+
+/** Starts a pod on each node that requests 500m, and keeps a core busy. */
+async function startNeighbours(day: Day): Promise<void> {
+  const labels = { app: "neighbour", "spillway.dev/inject": "false" };
+  const env = { CORES: "1", SECONDS: "300" };
+  const busy = { run: ["busy.ts"], labels, env, cpuRequest: "500m", graceSeconds: 1 };
+  const pods = nodeNames().map((node) =>
+    programPod(`busy-${node}`, { ...busy, node, restartPolicy: "Never" }),
+  );
+  apply(day.namespace, pods);
+  await day.until("busy neighbours", () => day.running("neighbour").length === pods.length);
+}
+
+test("a rollout with the strategy Recreate loses nothing", async (context) => {
+  const day = new Day(context, "recreate");
+  await day.deploy(producers({ replicas: 2, strategy: "Recreate" }), workers());
+  await day.goesOn();
+  await day.fill(600);
+  await day.replaced(await day.restart("asks"));
+  await day.goesOn();
+  await day.expectNothingLost();
+});
+
+test("a rollout of producers and workers at once loses nothing", async (context) => {
+  const day = new Day(context, "all-at-once");
+  await day.deploy(producers({ replicas: 2 }), workers(2));
+  await day.goesOn();
+  await day.fill(600);
+  await day.replaced(await day.restart("asks", "does"));
+  await day.goesOn();
+  await day.expectNothingLost();
+});
+
+test("a rollout whose new pods cannot reach the old waits, and loses nothing", async (context) => {
+  const day = new Day(context, "blocked");
+  await day.deploy(producers({ replicas: 2 }), workers());
+  await day.goesOn();
+  await day.fill(600);
+  const unblock = blockPeerPort(day);
+  context.onTestFinished(unblock);
+  const old = await day.restart("asks");
+  const isExplained = () => day.timeline.events.some(({ reason }) => reason === "RolloutWaits");
+  await day.until("the event RolloutWaits", isExplained, 90_000);
+  await day.goesOn();
+  expect(day.running("asks"), "only the old pods are ready").toEqual(old);
+  expect(day.pods("asks")).toHaveLength(old.length + 1);
+  unblock();
+  await day.replaced(old);
+  await day.goesOn();
+  await day.expectNothingLost();
+});
+
+test("a rollout beside busy neighbours loses none of 9,400 items of 5 KB", async (context) => {
+  const day = new Day(context, "busy");
+  // On two nodes, the producers have both replicas, and no standby has one when the rollout begins.
+  const spread = {
+    maxSkew: 1,
+    topologyKey: "kubernetes.io/hostname",
+    whenUnsatisfiable: "DoNotSchedule",
+    labelSelector: { matchLabels: ends.asks },
+    matchLabelKeys: ["pod-template-hash"],
+  };
+  const placement = { topologySpreadConstraints: [spread] };
+  await day.deploy(producers({ replicas: 2, placement }), workers());
+  await day.goesOn();
+  expect(await day.fill(9_400, 5_000)).toEqual({ added: 9_400, refusal: "" });
+  await day.redundant((members) => members.every(({ app }) => app === "asks"));
+  await startNeighbours(day);
+  await day.replaced(await day.restart("asks"), 240_000);
+  await day.kubectl("delete", "pods", "-l", "app=neighbour", "--wait=false");
+  await day.goesOn();
+  await day.expectNothingLost();
+});

@@ -1,0 +1,40 @@
+/** The queue outlives its last producer, but does not keep an idle worker from being removed. */
+import { beforeAll, expect, test } from "vitest";
+import { apply, podTemplate } from "../program-pods.ts";
+import { ends } from "../route.ts";
+import { Day } from "./day.ts";
+import { farNode, installOnControlNode, producers, workers } from "./workloads.ts";
+
+beforeAll(installOnControlNode);
+
+test.concurrent("the items of a Job are done after its end", async (context) => {
+  const day = new Day(context, "job");
+  await day.deploy(workers(1, 200));
+  // The work takes 30 s, so the Job's sidecar cannot finish it within its grace period.
+  const [items, graceSeconds] = [150, 15];
+  const program = { run: ["items.ts", "add", String(items)], labels: ends.asks, node: farNode() };
+  const template = podTemplate({ ...program, graceSeconds, restartPolicy: "Never" });
+  const job = { apiVersion: "batch/v1", kind: "Job", metadata: { name: "once" } };
+  apply(day.namespace, [{ ...job, spec: { backoffLimit: 0, template } }]);
+  await day.kubectl("wait", "job/once", "--for=condition=Complete", "--timeout=90s");
+  const tickets = (await day.kubectl("logs", "job/once", "-c", "app-0")).trim().split("\n");
+  const unfinished = () => tickets.filter((it) => !day.done().some(({ ticket }) => ticket === it));
+  expect(tickets).toHaveLength(items);
+  expect(unfinished().length, "the items that outlive the Job").toBeGreaterThan(0);
+  await day.until("the work on all items", () => unfinished().length === 0);
+});
+
+test.concurrent("a standby scales to zero while a producer runs", async (context) => {
+  const targetRef = { kind: "Deployment", name: "does" };
+  const scale = { targetRef, maxReplicas: 1, idleAfter: "5s", stabilization: "2s" };
+  const day = new Day(context, "scale", { capability: { scale: { ...scale, minReplicas: 1 } } });
+  await day.deploy(producers({ replicas: 1, run: ["facts.ts", "stay"] }), workers(1, 10));
+  await day.redundant();
+  await day.fill(20);
+  const toZero = JSON.stringify({ spec: { scale: { minReplicas: 0 } } });
+  await day.kubectl("patch", "capability/does", "--type=merge", "-p", toZero);
+  await day.until("the end of the worker", () => day.pods("does").length === 0);
+  await day.fill(20);
+  await day.until("a new worker that does the new items", () => day.done().length >= 40);
+  await day.expectNothingLost();
+});

@@ -1,0 +1,45 @@
+/**
+ * `add BYTES COUNT` adds items of that size in batches, and prints the ticket of each that was
+ * acknowledged. It stops early if the queue stays full, and its last line is then the refusal.
+ * `count` prints how many items are in each state, as JSON.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { call } from "./call.ts";
+
+interface Entry {
+  readonly ticket?: string;
+  readonly problem?: { readonly code: string; readonly detail: string };
+}
+
+const [verb = "", bytes = "0", count = "0"] = process.argv.slice(2);
+const item = { request: { name: "x".repeat(Number(bytes)) } };
+const batchItems = Math.min(1_000, Math.ceil(1_000_000 / Number(bytes)));
+/** A sidecar may refuse for a moment, until it has collected its garbage. */
+const maxRefusedBatches = 3;
+
+async function addBatch(length: number): Promise<readonly Entry[]> {
+  const items = Array.from({ length }, () => item);
+  const path = "/v1/demands/asks/items/batch";
+  const { status, body } = await call({ method: "POST", path, body: { items } });
+  return status === 200 ? body.items : [{ problem: body }];
+}
+
+async function add(): Promise<void> {
+  for (let left = Number(count), refusedBatches = 0; left > 0; ) {
+    const entries = await addBatch(Math.min(left, batchItems));
+    const tickets = entries.flatMap(({ ticket }) => ticket ?? []);
+    process.stdout.write(tickets.map((it) => `${it}\n`).join(""));
+    left -= tickets.length;
+    const problem = entries.find((it) => it.problem !== undefined)?.problem;
+    refusedBatches = problem === undefined ? 0 : refusedBatches + 1;
+    if (refusedBatches === maxRefusedBatches) {
+      process.stdout.write(`refused: ${problem?.code} ${problem?.detail}\n`);
+      return;
+    }
+    if (problem !== undefined) await delay(1_000);
+  }
+}
+
+if (verb === "add") await add();
+else process.stdout.write(JSON.stringify((await call({ path: "/v1/demands/asks" })).body.counts));
+process.stdout.write("", () => process.exit(0));
