@@ -18,7 +18,7 @@ export type { CapabilityStatus } from "./demand/capability-status.ts";
 export { conditionReasons, conditionTypes } from "./conditions.ts";
 export type { ConditionReason, ConditionType } from "./conditions.ts";
 export { dedicatedPodCount } from "./demand/dedicated-queue.ts";
-export type { Demand } from "./demand/demand.ts";
+export { type Demand, hasStandbys } from "./demand/demand.ts";
 export { type DemandStatus, readStoredTerm, type StoredTerm } from "./demand/demand-status.ts";
 export { check, schemas } from "./check.ts";
 export type { Checked } from "./check.ts";

@@ -16,7 +16,7 @@ import { parseDurationMs } from "../runtime/pure/duration-format.ts";
 
 /** Parts of a spec that a sidecar is told otherwise, or does not carry out. */
 const leftOut = {
-  Demand: ["contract", "selector", "queue.dedicated.pods"],
+  Demand: ["contract", "selector", "queue.standbys", "queue.dedicated.pods"],
   Capability: ["contract", "selector", "scale"],
   SessionTier: [
     "front",

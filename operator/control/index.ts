@@ -31,6 +31,7 @@ export {
   retainedTier,
   noDescriptors,
   sharedTier,
+  standbyDemand,
 } from "./config/desired-resource.ts";
 export type {
   DescriptorSetBytes,

@@ -17,19 +17,22 @@ export interface OwnedPod {
  */
 const dnsName = /^[a-z0-9][-a-z0-9.]{0,252}$/;
 
-/** The command that restarts a pod's workload, or a hint if there is no such command. */
-export function restartCommand(pod: OwnedPod): string {
-  const { name, namespace = "", labels = {} } = pod;
-  const owner = pod.ownerReferences?.find((it) => it.controller === true && dnsName.test(it.name));
+/** The workload whose rollouts replace a pod, such as `deployment/web`. A Job is none. */
+export function workloadOf({ labels = {}, ownerReferences }: OwnedPod): string | undefined {
+  const owner = ownerReferences?.find((it) => it.controller === true && dnsName.test(it.name));
   const hash = labels["pod-template-hash"] ?? "";
   if (owner?.kind === "ReplicaSet" && hash !== "" && owner.name.endsWith(`-${hash}`)) {
-    const deployment = owner.name.slice(0, -hash.length - 1);
-    return `kubectl rollout restart deployment/${deployment} -n ${namespace}`;
+    return `deployment/${owner.name.slice(0, -hash.length - 1)}`;
   }
-  if (owner?.kind === "StatefulSet" || owner?.kind === "DaemonSet") {
-    return `kubectl rollout restart ${owner.kind.toLowerCase()}/${owner.name} -n ${namespace}`;
-  }
-  return `create pod ${namespace}/${name} again`;
+  const isSet = owner?.kind === "StatefulSet" || owner?.kind === "DaemonSet";
+  return isSet ? `${owner.kind.toLowerCase()}/${owner.name}` : undefined;
+}
+
+/** The command that restarts a pod's workload, or a hint if there is no such command. */
+export function restartCommand(pod: OwnedPod): string {
+  const [{ name, namespace = "" }, workload] = [pod, workloadOf(pod)];
+  if (workload === undefined) return `create pod ${namespace}/${name} again`;
+  return `kubectl rollout restart ${workload} -n ${namespace}`;
 }
 
 /**

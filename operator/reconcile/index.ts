@@ -11,6 +11,13 @@ export {
   reconcileCapability,
 } from "./scaling/capability.ts";
 export type { ObservedDedicatedPods } from "./demand/dedicated-pods.ts";
+export {
+  explainWaitAfterMs,
+  rolloutWaitsEvent,
+  type WaitReason,
+  whyRolloutWaits,
+} from "./demand/rollout.ts";
+export type { KeptQueue } from "./scaling/kept-queues.ts";
 export { reconcileDemand } from "./demand/demand.ts";
 export { failoverEvents, lossOfTerm } from "./demand/replicated-demand.ts";
 export { isChangingZone, type ReliefPod, nextRing, type Ring, initialRing } from "./tier/ring.ts";

@@ -26,13 +26,14 @@ const items = z
 
 const whole = (description: string) => sumField(description).unwrap().meta({ description });
 
+const namedPod = {
+  pod: z.string().max(253).meta({ description: "The name of the pod." }),
+  uid: z.string().max(63).meta({ description: "The uid of the pod." }),
+};
+
 const member = (description: string) =>
   z
-    .strictObject({
-      pod: z.string().max(253).meta({ description: "The name of the pod." }),
-      uid: z.string().max(63).meta({ description: "The uid of the pod." }),
-      incarnation: whole("Which start of its sidecar."),
-    })
+    .strictObject({ ...namedPod, incarnation: whole("Which start of its sidecar.") })
     .meta({ description });
 
 const term = z
@@ -43,6 +44,11 @@ const term = z
     primarySince: whole("The number of the term in which this pod became the primary."),
     queueId: whole("Changes only when another queue begins."),
     finishedSince: whole("The queues that have ended since this id had no items left.").optional(),
+    standbys: z
+      .array(z.strictObject(namedPod).meta({ description: "A worker's pod." }))
+      .max(16)
+      .optional()
+      .meta({ description: "The workers that may keep the queue while the producers cannot." }),
     closed: z.boolean().optional().meta({
       description: "The queue has ended, and any loss was reported. The next pod begins another.",
     }),

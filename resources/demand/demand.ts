@@ -114,6 +114,10 @@ const queue = (defaultDurability: "Replicated" | "Disk") =>
             "What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later.",
           "x-kubernetes-validations": [immutable],
         }),
+      standbys: z.boolean().default(true).meta({
+        description:
+          "With durability Replicated and without dedicated pods: the sidecars of two workers stand by, and keep the queue while the producers cannot. If false, only the pods that the selector matches keep it.",
+      }),
       dedicated: dedicatedField.optional(),
     })
     .refine(dedicatedRules.isMet, dedicatedRules.refusal)
@@ -244,6 +248,11 @@ export const standaloneDemandResource = demandResource.extend({
     .superRefine(providers.refine)
     .transform(withMaxProviders),
 });
+
+/** Whether the workers of a Demand may keep its queue. */
+export function hasStandbys({ queue }: Demand["spec"]): boolean {
+  return queue.durability === "Replicated" && queue.standbys && queue.dedicated === undefined;
+}
 
 /** A parsed Demand, with all defaults filled in. */
 export type Demand = z.output<typeof demandResource>;

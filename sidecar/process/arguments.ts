@@ -36,6 +36,7 @@ const options = {
   "state-folder": { type: "string" },
   "state-size": { type: "string", default: "256Mi" },
   "queue-folder": { type: "string" },
+  "grace-seconds": { type: "string", default: "30" },
   "pod-ip": { type: "string" },
   "app-socket": { type: "string", default: "/run/spillway/app.sock" },
   "peer-port": { type: "string", default: "17077" },
@@ -96,6 +97,7 @@ function controlOptions(values: Values): Omit<OperatorSourceOptions, "failed"> {
     stateFolder: required(values, "state-folder"),
     stateBytes: quantityBytes(values["state-size"]),
     queueFolder: values["queue-folder"],
+    gracePeriodMs: gracePeriodMsOf(values),
     podIps,
     peerPort: portOf(values, "peer-port"),
     multicast: !values["no-multicast"],
@@ -109,6 +111,14 @@ function controlOptions(values: Values): Omit<OperatorSourceOptions, "failed"> {
     readyFile: values["ready-file"],
     sidecarVersion: packageVersion(),
   };
+}
+
+/** A timer cannot be set much further ahead than 24 days. */
+const maxGraceSeconds = 2_000_000;
+
+function gracePeriodMsOf({ "grace-seconds": text }: Values): number {
+  if (/^\d+$/.test(text)) return 1_000 * Math.min(Number(text), maxGraceSeconds);
+  throw new TypeError(`--grace-seconds must be a whole number of 0 or more; it is ${text}`);
 }
 
 function appPortOf(values: Values): Pick<OperatorSourceOptions, "appPort"> {

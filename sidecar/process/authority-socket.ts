@@ -24,26 +24,27 @@ export class AuthoritySocket implements AuthorityLink {
   readonly #listeners = new Map<string, (notice: TermNotice) => void>();
   readonly #notices = new Map<string, TermNotice | undefined>();
   readonly #unsent = new Map<string, PodStatus>();
-  #self: Member | undefined;
   #socket: Socket | undefined;
 
   constructor(path: string) {
     this.#path = path;
   }
 
-  /** Call it when the node has its incarnation. Statuses wait until then. */
+  /**
+   * Call it when the node has its incarnation. Statuses wait until then. A sidecar without a Demand
+   * connects too, so that it can be named a standby.
+   */
   open(self: Member): void {
-    this.#self = self;
+    this.#socket = this.#connect(self);
     for (const [demand, status] of this.#unsent) this.send(demand, status);
     this.#unsent.clear();
   }
 
   send(demand: string, status: PodStatus): void {
-    if (this.#self === undefined) {
+    if (this.#socket === undefined) {
       this.#unsent.set(demand, status);
       return;
     }
-    this.#socket ??= this.#connect(this.#self);
     this.#socket.write(`${toJsonString(QueueStatusSchema, statusToMessage(demand, status))}\n`);
   }
 

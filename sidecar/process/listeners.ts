@@ -30,6 +30,8 @@ export interface HostPort {
 
 export interface ListenerComponents {
   readonly node: NodeService;
+  /** See `RunningNode.opsService`. @default `node` */
+  readonly opsNode?: NodeService;
   readonly logger: Logger;
   readonly apiMetrics: ApiMetrics;
   readonly metrics: Metrics;
@@ -63,14 +65,19 @@ export class Listeners {
     this.#streamRoutes = appStreams({ node, timers: realTimers, logger });
   }
 
-  /** @returns the bound address. @throws {ApiError} `LISTEN_FAILED`. */
-  async openAdmin(address: HostPort): Promise<HostPort> {
+  /**
+   * @param isHeld whether the pod must stay unready, although it is configured.
+   * @returns the bound address.
+   * @throws {ApiError} `LISTEN_FAILED`.
+   */
+  async openAdmin(address: HostPort, isHeld = (): boolean => false): Promise<HostPort> {
     const { metrics, health, node } = this.#components;
     const admin = new AdminServer({
       ...this.#server,
       exposition: metrics,
       readiness: () => health.readiness(),
       isConfigured: () => node.configured,
+      isHeld,
       isSettled: () => node.isSettled?.() ?? false,
     });
     const { host, port } = await admin.listen(address);
@@ -134,7 +141,8 @@ export class Listeners {
   }
 
   #opsServer(): OpsServer {
-    const ops = new OpsServer({ ...this.#server, version: packageVersion() });
+    const { opsNode: node = this.#components.node } = this.#components;
+    const ops = new OpsServer({ ...this.#server, node, version: packageVersion() });
     this.#onShutdown("ops listener", () => ops.close());
     return ops;
   }

@@ -70,10 +70,10 @@ export class OpsServer {
     this.app.get("/v1/readiness", async () => components.node.readiness());
     this.app.get("/v1/reliefs", async () => ({ reliefs: components.node.reliefs?.() ?? [] }));
     this.app.post("/v1/drain", async (request, reply) => {
-      const drained = components.node.drain();
       // RFC 7240 §4.1. The preStop hook only starts the drain, and must not wait for it.
-      if (request.headers.prefer === "respond-async")
-        return reply.code(202).send({ drained: false });
+      const isHook = request.headers.prefer === "respond-async";
+      const drained = components.node.drain({ isTerminating: isHook });
+      if (isHook) return reply.code(202).send({ drained: false });
       await drained;
       return { drained: true };
     });

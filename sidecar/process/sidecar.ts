@@ -107,6 +107,7 @@ export class Sidecar {
     });
     this.listeners = new Listeners({
       node,
+      opsNode: nodeProxy(() => this.#node?.opsService ?? unconfigured),
       logger,
       apiMetrics: apiHandles,
       metrics,
@@ -241,6 +242,6 @@ function nodeProxy(current: () => NodeService): NodeService {
     reliefs: () => current().reliefs?.() ?? [],
     readiness: () => current().readiness(),
     isSettled: () => current().isSettled?.() ?? false,
-    drain: () => current().drain(),
+    drain: (options) => current().drain(options),
   };
 }

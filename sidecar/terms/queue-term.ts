@@ -26,6 +26,8 @@ export interface Term {
   readonly isClosed?: boolean;
   /** A queue id. No queue from it on has lost items. Absent if the last one may have. */
   readonly finishedSince?: number | undefined;
+  /** The workers that have the Demand (standbys.ts). Only the authority knows them. */
+  readonly standbys?: readonly NodeId[] | undefined;
 }
 
 export type TermId = Pick<Term, "number" | "queueId">;
@@ -45,6 +47,8 @@ export interface DemandPod extends Member {
   readonly isEligible: boolean;
   /** The pod of a Job is about to end, so it is primary or backup only if no other pod can be. */
   readonly isOfJob?: boolean;
+  /** A worker's pod, which is primary or backup only while the producers cannot do as well. */
+  readonly isStandby?: boolean;
   readonly startedAtMs: number;
   /** Its Kubernetes node. */
   readonly host: string;
@@ -63,6 +67,8 @@ export interface PodReport {
   readonly replica: QueueVersion | undefined;
   /** In `term`, the primary acknowledges no change before this replica has it. */
   readonly isCurrent: boolean;
+  /** A primary has begun to send it a replica, which is not complete yet. */
+  readonly isFilling?: boolean;
   /** The pod knows that the members of `term` have ended, so its replica will not change. */
   readonly isFinal?: boolean;
   /** The sidecar has begun to stop, which the authority may not know otherwise. */
@@ -78,9 +84,12 @@ export interface PodReport {
 /** A term to store, and why. */
 export interface TermDecision {
   readonly term: Term;
-  /** `finished` and `abandoned` only close the current term. `first` also follows a closed one. */
+  /**
+   * `finished` and `abandoned` only close the current term, and `standbys` changes only those.
+   * `first` also follows a closed term.
+   */
   readonly cause:
-    | ("requested" | "first" | "recovered" | "proposedBackup" | "finished")
+    | ("requested" | "first" | "recovered" | "proposedBackup" | "finished" | "standbys")
     | ("oldReplica" | "empty" | "abandoned");
   /** Set if the primary has closed the queue itself, so that only these items are lost. */
   readonly deadItems?: number;
@@ -103,6 +112,27 @@ export function isLaterTerm(one: TermId, other: TermId | undefined): boolean {
 
 export function isSameMember(one: Member | undefined, other: Member | undefined): boolean {
   return one?.nodeId === other?.nodeId && one?.incarnation === other?.incarnation;
+}
+
+/** Whether the term names the pod, in any incarnation. */
+export function isMemberOf({ primary, backup }: Term, { nodeId }: Pick<Member, "nodeId">): boolean {
+  return nodeId === primary.nodeId || nodeId === backup?.nodeId;
+}
+
+/** A primary changes places with a backup of a lower tier: producers, then standbys, then Jobs. */
+export function tierOf({ isOfJob, isStandby }: DemandPod): number {
+  return isOfJob === true ? 2 : Number(isStandby === true);
+}
+
+/**
+ * A primary fills the pod with the lowest drawback, and replaces a backup that has a higher one. A
+ * producer prefers a standby on another host to a producer on its own. Any other primary first
+ * looks for a pod that it can hand the queue to.
+ */
+export function drawbackOf(pod: DemandPod, primary: DemandPod): number {
+  const isNear = Number(pod.host === primary.host);
+  const countsHostFirst = tierOf(primary) === 0 && pod.isOfJob !== true;
+  return countsHostFirst ? 2 * isNear + tierOf(pod) : 2 * tierOf(pod) + isNear;
 }
 
 /** Whether a member has certainly ended. @param pod what is known under its node id. */
@@ -238,7 +268,7 @@ function byFitness(one: DemandReview["pods"][number], other: DemandReview["pods"
     (right?.replica?.primarySince ?? 0) - (left?.replica?.primarySince ?? 0) ||
     (right?.replica?.tick ?? 0) - (left?.replica?.tick ?? 0) ||
     Number(other.state === "running") - Number(one.state === "running") ||
-    Number(one.isOfJob === true) - Number(other.isOfJob === true) ||
+    tierOf(one) - tierOf(other) ||
     other.startedAtMs - one.startedAtMs
   );
 }

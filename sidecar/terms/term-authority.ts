@@ -9,6 +9,7 @@ import {
   hasEnded,
   isLaterTerm,
   isLoss,
+  isMemberOf,
   isSameMember,
   type Member,
   needsReview,
@@ -18,7 +19,9 @@ import {
   type Term,
   type TermDecision,
   type TermRequest,
+  tierOf,
 } from "./queue-term.ts";
+import { type Candidate, chooseStandbys, type Worker } from "./standbys.ts";
 
 /** From a pod to the authority. */
 export interface PodStatus {
@@ -32,7 +35,7 @@ export interface TermNotice {
   readonly term: Term;
   /** At most 64: the members of the term, also if they have ended, and the fittest others. */
   readonly pods: readonly DemandPod[];
-  /** No eligible pod runs outside the term, but one is starting. Only the members need it. */
+  /** No eligible pod in `pods` runs outside the term, but another is starting. */
   readonly isPodStarting?: boolean;
 }
 
@@ -42,6 +45,8 @@ export interface DemandFacts {
   readonly isPodPending?: boolean;
   /** The queue is on disks, so it outlives all pods. */
   readonly hasDisks?: boolean;
+  /** The pods that are standbys, or could be. @default none */
+  readonly workers?: { readonly demand: string; readonly pods: readonly Worker[] };
 }
 
 /** A sidecar's link to the authority of its replicated queues. */
@@ -64,20 +69,26 @@ const maxNoticePods = 64;
 /** How long a pod retains the queue of a Demand that no longer selects it, maybe by mistake. */
 export const removedRetentionMs = 600_000;
 
+/** The report that stands in for a worker that cannot report, because it is no stored standby. */
+const unasked: PodReport = { term: undefined, replica: undefined, isCurrent: false };
+
 /**
  * The notice for the pods outside the term, which need only the state of its members. It must not
- * change with other pods, or a rollout of n pods would send n² notices.
+ * change with other pods, or a rollout of n pods would send n² notices. But while no member stays,
+ * a stopping pod with an old replica must know whether anybody can come to take that over.
  */
-export function briefNotice({ term, pods }: TermNotice): TermNotice {
+export function briefNotice({ term, pods, isPodStarting }: TermNotice): TermNotice {
   const ofMember = (member: Member | undefined) =>
     pods.filter((it) => it.nodeId === member?.nodeId);
-  return { term, pods: [term.primary, term.backup].flatMap(ofMember) };
+  const members = [term.primary, term.backup].flatMap(ofMember);
+  const isStaying = ({ isEligible, state }: DemandPod) => isEligible && state === "running";
+  const canCome = !members.some(isStaying) && (isPodStarting === true || pods.some(isStaying));
+  return { term, pods: members, ...(canCome && { isPodStarting: true }) };
 }
 
 /** The notice that this pod is sent. */
 export function noticeFor(nodeId: NodeId, notice: TermNotice): TermNotice {
-  const { primary, backup } = notice.term;
-  return nodeId === primary.nodeId || nodeId === backup?.nodeId ? notice : briefNotice(notice);
+  return isMemberOf(notice.term, { nodeId }) ? notice : briefNotice(notice);
 }
 
 /**
@@ -133,8 +144,8 @@ export class TermAuthority {
   }
 
   /**
-   * @param pods all that the Demand selects. Any other member of a term counts as ended, so that
-   *   its partner continues without it.
+   * @param pods all that the Demand selects. Any other member of a term that is no standby counts
+   *   as ended, so that its partner continues without it.
    * @param unselected those that it has selected before, and that still exist. Only the members of
    *   the term are needed, if `heard` repeats the reports of pods that are selected again.
    */
@@ -146,7 +157,7 @@ export class TermAuthority {
     this.#facts = facts;
     this.#pods = pods;
     this.#unselected = unselected;
-    const known = new Set(pods.map(({ nodeId }) => nodeId));
+    const known = new Set([...pods, ...(facts.workers?.pods ?? [])].map(({ nodeId }) => nodeId));
     const mayReturn = new Set(unselected.map(({ nodeId }) => nodeId));
     for (const [nodeId, { from, report }] of this.#statuses) {
       // A pod that is selected again does not repeat its report.
@@ -167,6 +178,23 @@ export class TermAuthority {
 
   /** @returns the term to store, if any. A request is considered only once. */
   decide(nowMs: number, nowEpochMs: number): TermDecision | undefined {
+    const decision = this.#decideTerm(nowMs, nowEpochMs);
+    const next = decision?.term ?? this.#current;
+    if (next === undefined) return undefined;
+    const { standbys: before = [], ...term } = next;
+    const standbys = chooseStandbys({
+      demand: this.#facts.workers?.demand ?? "",
+      term,
+      primaryHost: this.#pods.find(({ nodeId }) => nodeId === term.primary.nodeId)?.host,
+      candidates: this.#candidates(),
+      isPatient: nowMs < this.#patientUntilMs,
+    });
+    if (decision === undefined && standbys.join() === before.join()) return undefined;
+    const stored = { ...term, ...(standbys.length > 0 && { standbys }) };
+    return { cause: "standbys", ...decision, term: stored };
+  }
+
+  #decideTerm(nowMs: number, nowEpochMs: number): TermDecision | undefined {
     const current = this.#current;
     if (!this.isReviewing && current !== undefined) {
       this.#reviewSinceMs = undefined;
@@ -178,7 +206,10 @@ export class TermAuthority {
     this.#reviewSinceMs ??= nowMs;
     const closing = current && this.#close(current, nowMs);
     if (closing !== undefined) return closing;
-    const pods = this.#allPods().map((pod) => ({ ...pod, report: this.#reportOf(pod) }));
+    const pods = this.#allPods().map((pod) => {
+      const cannotReport = pod.isStandby === true && !this.#term?.standbys?.includes(pod.nodeId);
+      return { ...pod, report: this.#reportOf(pod) ?? (cannotReport ? unasked : undefined) };
+    });
     const waitedMs = nowMs < this.#patientUntilMs ? 0 : nowMs - this.#reviewSinceMs;
     const decision = reviewTerm({ current, pods, waitedMs, newQueueId: Math.floor(nowEpochMs) });
     return decision && isLoss(decision) && this.awaitsSelector(nowMs) ? undefined : decision;
@@ -192,12 +223,10 @@ export class TermAuthority {
       ...pod,
       isEligible: pod.isEligible && this.#reportOf(pod) !== undefined,
     }));
-    const isMember = ({ nodeId }: Member): boolean =>
-      nodeId === term.primary.nodeId || nodeId === term.backup?.nodeId;
     const isSpare = (pod: DemandPod): boolean =>
-      pod.isEligible && pod.state === "running" && !isMember(pod);
+      pod.isEligible && pod.state === "running" && !isMemberOf(term, pod);
     const rankOf = (pod: DemandPod): number =>
-      isMember(pod) ? 3 : Number(isSpare(pod)) * (pod.isOfJob ? 1 : 2);
+      isMemberOf(term, pod) || pod.isStandby ? 3 : Number(isSpare(pod)) * (pod.isOfJob ? 1 : 2);
     pods.sort((one, other) => rankOf(other) - rankOf(one) || other.startedAtMs - one.startedAtMs);
     const isPodStarting =
       !pods.some(isSpare) && (this.#facts.isPodPending === true || this.#allPods().some(isSpare));
@@ -247,9 +276,9 @@ export class TermAuthority {
 
   /** Whether `next` has a new member that is known to be ineligible. */
   #addsUnfitPod(current: Term, next: Term): boolean {
-    const isIn = ({ primary, backup }: Term, { nodeId }: Member): boolean =>
-      nodeId === primary.nodeId || nodeId === backup?.nodeId;
-    return this.#pods.some((pod) => !pod.isEligible && isIn(next, pod) && !isIn(current, pod));
+    return this.#pods.some(
+      (pod) => !pod.isEligible && isMemberOf(next, pod) && !isMemberOf(current, pod),
+    );
   }
 
   #reportOf(pod: Member): PodReport | undefined {
@@ -257,16 +286,47 @@ export class TermAuthority {
     return isSameMember(status?.from, pod) ? status?.report : undefined;
   }
 
+  /** A pod may know before the API server that it is stopping. */
+  #stateOf(pod: DemandPod): DemandPod["state"] {
+    return pod.state === "running" && this.#reportOf(pod)?.isStopping ? "stopping" : pod.state;
+  }
+
+  /** The terms that pods have reported, if the stored one is gone. */
+  #reportedTerms(): Term[] {
+    return this.#current ? [] : [...this.#statuses.values()].flatMap((it) => it.report.term ?? []);
+  }
+
+  #candidates(): Candidate[] {
+    const term = this.#term;
+    const primary = this.#pods.find((it) => isSameMember(it, term?.primary));
+    const isAtHome = primary && tierOf(primary) === 0 && this.#stateOf(primary) === "running";
+    const reported = this.#reportedTerms();
+    return (this.#facts.workers?.pods ?? []).map((pod) => {
+      const report = this.#reportOf(pod);
+      const isStandby =
+        term?.standbys?.includes(pod.nodeId) === true || reported.some((it) => isMemberOf(it, pod));
+      const isRetiring = !pod.isEligible && isAtHome === true && report?.isFilling !== true;
+      return { ...pod, state: this.#stateOf(pod), isStandby, isRetiring, report };
+    });
+  }
+
+  #standbys(): DemandPod[] {
+    return this.#candidates()
+      .filter(({ isStandby }) => isStandby)
+      .map(({ isConnected: _isConnected, report: _report, isRetiring, ...pod }) => {
+        const state = isRetiring && pod.state === "running" ? "stopping" : pod.state;
+        return { ...pod, state, isEligible: true };
+      });
+  }
+
   #allPods(): readonly DemandPod[] {
     const pods = new Map<NodeId, DemandPod>();
-    for (const pod of this.#pods) {
-      const report = this.#reportOf(pod);
-      if (report?.hasLeft === true) continue;
-      const isStopping = pod.state === "running" && report?.isStopping === true;
-      pods.set(pod.nodeId, isStopping ? { ...pod, state: "stopping" } : pod);
+    for (const pod of [...this.#pods, ...this.#standbys()]) {
+      if (this.#reportOf(pod)?.hasLeft === true) continue;
+      const state = this.#stateOf(pod);
+      pods.set(pod.nodeId, state === pod.state ? pod : { ...pod, state });
     }
-    const reported = this.#current ? [] : [...this.#statuses.values()].map((it) => it.report.term);
-    for (const term of [this.#term, ...reported]) {
+    for (const term of [this.#term, ...this.#reportedTerms()]) {
       for (const member of [term?.primary, term?.backup]) {
         if (member === undefined || pods.has(member.nodeId)) continue;
         const gone = { state: "ended", isEligible: false, startedAtMs: 0, host: "" } as const;

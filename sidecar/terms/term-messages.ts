@@ -48,6 +48,7 @@ export function statusFromMessage(message: QueueStatus): PodStatus {
     isFinal,
     isStopping,
     hasDisk,
+    ...(message.isFilling && { isFilling: true }),
     ...(hasLeft && { hasLeft, deadItems }),
   };
   if (request?.primary === undefined) return { report };
@@ -74,9 +75,10 @@ export function noticeToMessage(demandUid: string, notice: TermNotice): NoticeMe
 export function noticeFromMessage(message: NoticeMessage): TermNotice | undefined {
   const term = message.term && termFromMessage(message.term);
   const pods = message.pods.map((pod): DemandPod => {
-    const { hasEnded, isStopping, isEligible, isOfJob, startedAtMs, host } = pod;
+    const { hasEnded, isStopping, isEligible, isOfJob, isStandby, startedAtMs, host } = pod;
     const state = hasEnded ? "ended" : isStopping ? "stopping" : "running";
-    return { ...memberOf(pod), state, isEligible, ...(isOfJob && { isOfJob }), startedAtMs, host };
+    const tier = { ...(isOfJob && { isOfJob }), ...(isStandby && { isStandby }) };
+    return { ...memberOf(pod), state, isEligible, ...tier, startedAtMs, host };
   });
   return term && { term, pods, ...(message.isPodStarting && { isPodStarting: true }) };
 }

@@ -26,6 +26,8 @@ test("a replicated queue keeps its promises through the rollouts and faults of 2
     interrupted: 0,
     jobPods: 0,
     cleanEnds: 0,
+    workerEnds: 0,
+    standbyPrimaries: 0,
   };
   for (let seed = 1; seed <= 25; seed++) {
     const { violation, facts } = runReplicationSimulation(seed);
@@ -39,6 +41,8 @@ test("a replicated queue keeps its promises through the rollouts and faults of 2
   expect(totals.interrupted).toBeGreaterThan(0);
   expect(totals.jobPods).toBeGreaterThan(10);
   expect(totals.cleanEnds).toBeGreaterThan(2);
+  expect(totals.workerEnds).toBeGreaterThan(50);
+  expect(totals.standbyPrimaries).toBeGreaterThan(10);
 });
 
 test("a backup that was proposed during an outage of the operator continues the queue", () => {

@@ -23,6 +23,8 @@ interface Queue {
 export class MemoryAuthority {
   /** While this is set, the authority makes no decisions and sends no notices. */
   isUnavailable = false;
+  /** A pod exists whose sidecar has not started yet. Set it before the next change. */
+  isPodPending = false;
   lastDecision: TermDecision | undefined;
   readonly #time: typeof realTime;
   readonly #queues = new Map<string, Queue>();
@@ -95,7 +97,7 @@ export class MemoryAuthority {
     const pods = [...listeners.keys()].flatMap((nodeId) => this.#pods.get(nodeId) ?? []);
     if (pods.length > 0 && (this.isUnavailable || authority.isReviewing)) this.#decideAfter(50);
     if (this.isUnavailable) return;
-    authority.setPods(pods);
+    authority.setPods(pods, [], { isPodPending: this.isPodPending });
     const decision = authority.decide(this.#time.nowMs(), this.#time.nowEpochMs());
     if (decision !== undefined) authority.stored(decision.term);
     this.lastDecision = decision ?? this.lastDecision;

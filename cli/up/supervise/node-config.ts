@@ -1,5 +1,6 @@
 /** Builds a sidecar's configuration from the folder's manifests. */
 import { createHash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { create, type MessageInitShape, toJson } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { stringify } from "yaml";
@@ -18,6 +19,7 @@ import {
   type SessionTier,
   sidecarResource,
 } from "../../../resources/index.ts";
+import { contractNames } from "../../../runtime/pure/contract-names.ts";
 import type { Resolved } from "../load/contracts.ts";
 import type { LoadedManifests } from "../load/load-folder.ts";
 import type { Located } from "../load/manifests.ts";
@@ -46,6 +48,8 @@ export interface RunSettings {
   readonly replicas: readonly ReplicaSettings[];
   /** The UDP port for multicast discovery. */
   readonly discoveryPort: number;
+  /** The node ids of a Demand's standbys. @default none */
+  readonly standbysOf?: (demand: string) => readonly string[];
 }
 
 export interface ReplicaPaths {
@@ -90,6 +94,7 @@ export function nodeConfigOf(
   const { demands, resources, descriptorSets } = selectedWork(manifests, isSelectedBy, {
     dedicatedTo,
     port: replica.port,
+    standsBy: (demand) => run.standbysOf?.(demand).includes(replica.nodeId) === true,
   });
   const tiers = manifests.tiers.filter(({ resource: { spec } }) =>
     isRelief ? spec.relief !== undefined : isSelectedBy(spec.front.selector),
@@ -172,17 +177,24 @@ export function nodeConfigYaml(config: NodeConfig): string {
 export function selectedWork(
   manifests: LoadedManifests,
   isSelectedBy: (selector: Selector) => boolean,
-  run: Partial<Pick<ReplicaSettings, "port" | "dedicatedTo">> = {},
+  run: Partial<Pick<ReplicaSettings, "port" | "dedicatedTo">> & {
+    readonly standsBy?: (demand: string) => boolean;
+  } = {},
 ) {
   const isSelected = (it: Resolved<Demand | Capability>) => isSelectedBy(it.resource.spec.selector);
   const demands = manifests.demands.filter(
     (it) => isSelected(it) || it.resource.metadata.name === run.dedicatedTo,
   );
+  const standingBy = manifests.demands.filter(
+    (it) => !demands.includes(it) && run.standsBy?.(it.resource.metadata.name) === true,
+  );
   const capabilities = manifests.capabilities.filter(isSelected);
-  const sets = [...demands, ...capabilities].flatMap(({ descriptorSet }) => descriptorSet ?? []);
+  const all = [...demands, ...standingBy, ...capabilities];
+  const sets = all.flatMap(({ descriptorSet }) => descriptorSet ?? []);
   const byHash = new Map(sets.map((set) => [set.hash, create(DescriptorSetSchema, set)]));
   const resources = [
     ...demands.map((it) => workResource(it.resource, it)),
+    ...standingBy.map((it) => ({ ...workResource(it.resource, it), isStandby: true })),
     ...capabilities.map((it) => workResource(atPort(it.resource, run.port), it)),
   ];
   return { demands, resources, descriptorSets: [...byHash.values()] };
@@ -229,6 +241,21 @@ type Selectable = Pick<ReplicaSettings, "labels" | "isRelief" | "dedicatedTo">;
 export function hasDemand(replica: Selectable, { metadata, spec }: Demand): boolean {
   if (replica.dedicatedTo === metadata.name) return true;
   return hasProgram(replica) && selects(spec.selector, replica.labels);
+}
+
+/** Whether a replica's program has a Capability with the contract of the Demand. */
+export function worksFor(
+  replica: Selectable,
+  demand: Demand,
+  { capabilities }: Pick<LoadedManifests, "capabilities">,
+): boolean {
+  const contract = contractNames(demand.spec.contract);
+  return capabilities.some(
+    ({ resource: { spec } }) =>
+      hasProgram(replica) &&
+      selects(spec.selector, replica.labels) &&
+      isDeepStrictEqual(contractNames(spec.contract), contract),
+  );
 }
 
 function hasProgram({ isRelief, dedicatedTo }: Selectable): boolean {

@@ -12,6 +12,7 @@ import {
   TermNoticeSchema,
 } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { MemberSchema, TermSchema } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { hasStandbys } from "../../../resources/index.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 import {
   type DemandPod,
@@ -33,7 +34,7 @@ import {
 } from "../../../sidecar/terms/term-messages.ts";
 import { LineSplitter } from "./line-splitter.ts";
 import type { LoadedManifests } from "../load/load-folder.ts";
-import { hasDemand, hasStorage } from "./node-config.ts";
+import { hasDemand, hasStorage, worksFor } from "./node-config.ts";
 import type { Output } from "../output.ts";
 import type { ReplicaPlan } from "./replica.ts";
 import { replaceFile } from "../state/state-folder.ts";
@@ -46,6 +47,8 @@ interface Queue {
   readonly replicas: readonly Replica[];
   /** All others. They may still have its queue. */
   readonly others: readonly Replica[];
+  /** The others that may be named standbys. */
+  readonly workers: readonly Replica[];
   readonly hasDisks: boolean;
   /** Where the term is stored. Only a queue on disks outlives this process, and needs one. */
   readonly file: string | undefined;
@@ -69,19 +72,28 @@ export class QueueAuthorities {
   readonly #output: Pick<Output, "event">;
   readonly #persistentFolder: string | undefined;
   readonly #onLoss: LossListener;
+  readonly #onStandbys: () => void;
   readonly #queues = new Map<string, Queue>();
   readonly #sidecars = new Map<string, Sidecar>();
   readonly #server: Server = createServer((socket) => this.#accept(socket));
   #timer: NodeJS.Timeout | undefined;
 
+  /** @param onStandbys is called when the result of `standbysOf` has changed. */
   constructor(
     output: Pick<Output, "event">,
     persistentFolder: string | undefined,
     onLoss: LossListener,
+    onStandbys = (): void => {},
   ) {
+    this.#onStandbys = onStandbys;
     this.#onLoss = onLoss;
     this.#persistentFolder = persistentFolder;
     this.#output = output;
+  }
+
+  /** The node ids of the workers that must get a Demand. */
+  standbysOf(demand: string): readonly string[] {
+    return this.#queues.get(demand)?.authority.term?.standbys ?? [];
   }
 
   /** Call it before any sidecar starts. */
@@ -91,9 +103,12 @@ export class QueueAuthorities {
   }
 
   /** Call it before the sidecars get their configuration. */
-  configure({ demands }: Pick<LoadedManifests, "demands">, replicas: readonly Replica[]): void {
+  configure(
+    manifests: Pick<LoadedManifests, "demands" | "capabilities">,
+    replicas: readonly Replica[],
+  ): void {
     // A Demand that was removed keeps its term, because its sidecars keep the queue for a while.
-    for (const demand of demands) {
+    for (const demand of manifests.demands) {
       const { metadata, spec } = demand.resource;
       if (spec.queue.durability !== "Replicated") continue;
       const hasDisks = hasStorage(demand);
@@ -104,7 +119,11 @@ export class QueueAuthorities {
       if (known === undefined && file !== undefined) authority.stored(readTerm(file));
       const own = replicas.filter((it) => hasDemand(it, demand.resource));
       const others = replicas.filter((it) => !own.includes(it));
-      this.#queues.set(metadata.name, { authority, sent, file, hasDisks, replicas: own, others });
+      const workers = others.filter(
+        (it) => hasStandbys(spec) && worksFor(it, demand.resource, manifests),
+      );
+      const pods = { replicas: own, others, workers };
+      this.#queues.set(metadata.name, { authority, sent, file, hasDisks, ...pods });
     }
     this.#decide();
   }
@@ -122,6 +141,7 @@ export class QueueAuthorities {
       if (from === undefined) {
         from = memberOf(fromJsonString(MemberSchema, text));
         this.#sidecars.set(from.nodeId, { ...from, socket, startedAtMs: Date.now() });
+        this.#decide();
         return;
       }
       const status = fromJsonString(QueueStatusSchema, text);
@@ -137,26 +157,46 @@ export class QueueAuthorities {
 
   /** @param only the name of a Demand. Without it, all are decided. */
   #decide(only?: string): void {
-    for (const [demand, { authority, replicas, others, sent, file, hasDisks }] of this.#queues) {
+    for (const [demand, queue] of this.#queues) {
       if (demand !== (only ?? demand)) continue;
-      const dedicatedTo = replicas.find((it) => it.dedicatedTo !== undefined)?.dedicatedTo;
-      const podOf = (replica: Replica) => this.#podOf(replica, dedicatedTo) ?? [];
-      authority.setPods(replicas.flatMap(podOf), others.flatMap(podOf), { hasDisks });
+      const { authority, file } = queue;
+      const standbys = this.standbysOf(demand);
+      this.#setPods(demand, queue);
       const decision = authority.decide(performance.now(), Date.now());
       if (decision !== undefined) {
         if (file !== undefined) this.#writeTerm(file, decision.term);
         if (authority.term && isLoss(decision)) this.#onLoss(demand, authority.term, decision);
         authority.stored(decision.term);
       }
-      const notice = authority.notice();
-      if (notice === undefined) continue;
-      for (const { nodeId } of replicas) {
-        const own = noticeFor(nodeId, notice);
-        const socket = this.#sidecars.get(nodeId)?.socket;
-        if (socket?.writable !== true || isDeepStrictEqual(sent.get(socket), own)) continue;
-        sent.set(socket, own);
-        socket.write(`${toJsonString(TermNoticeSchema, noticeToMessage(demand, own))}\n`);
-      }
+      if (!isDeepStrictEqual(standbys, this.standbysOf(demand))) this.#onStandbys();
+      this.#sendNotices(demand, queue);
+    }
+  }
+
+  #setPods(demand: string, { authority, replicas, others, workers, hasDisks }: Queue): void {
+    const dedicatedTo = replicas.find((it) => it.dedicatedTo !== undefined)?.dedicatedTo;
+    const podOf = (replica: Replica): DemandPod[] =>
+      [this.#podOf(replica, dedicatedTo) ?? []].flat();
+    const standbys = this.standbysOf(demand);
+    const pods = others.flatMap((it) => {
+      const isEligible = workers.includes(it);
+      const running = podOf(it).filter(({ state }) => state === "running");
+      if (!isEligible && !standbys.includes(it.nodeId)) return [];
+      return running.map((pod) => ({ ...pod, isEligible, isConnected: true }));
+    });
+    const unselected = others.filter(({ nodeId }) => !standbys.includes(nodeId)).flatMap(podOf);
+    authority.setPods(replicas.flatMap(podOf), unselected, { hasDisks, workers: { demand, pods } });
+  }
+
+  #sendNotices(demand: string, { authority, replicas, sent }: Queue): void {
+    const notice = authority.notice();
+    if (notice === undefined) return;
+    for (const nodeId of [...replicas.map((it) => it.nodeId), ...this.standbysOf(demand)]) {
+      const own = noticeFor(nodeId, notice);
+      const socket = this.#sidecars.get(nodeId)?.socket;
+      if (socket?.writable !== true || isDeepStrictEqual(sent.get(socket), own)) continue;
+      sent.set(socket, own);
+      socket.write(`${toJsonString(TermNoticeSchema, noticeToMessage(demand, own))}\n`);
     }
   }
 

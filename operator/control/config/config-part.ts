@@ -10,9 +10,17 @@ export type ConfigPart =
   | { readonly type: "resource"; readonly resource: Resource }
   /** The sidecar retains whatever it has cached for this uid. */
   | { readonly type: "retained"; readonly uid: string }
+  /** The pod must stay unready. */
+  | { readonly type: "hold" }
   | { readonly type: "trust"; readonly bundlePem: string }
   /** 32 bytes. Never log it. */
   | { readonly type: "announcementKey"; readonly key: Uint8Array };
+
+export const holdPart: Part<ConfigPart> = {
+  key: "hold",
+  digest: digestOf(Buffer.from("hold")),
+  value: { type: "hold" },
+};
 
 export function resourcePart(resource: Resource): Part<ConfigPart> {
   const digest = digestOf(toBinary(ResourceSchema, resource));

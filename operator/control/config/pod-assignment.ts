@@ -1,6 +1,6 @@
 /** The resources that select a pod. Its sidecar may receive, and report on, only these. */
 import { controlLimits } from "../control-limits.ts";
-import { type ConfigPart, retainedPart } from "./config-part.ts";
+import { type ConfigPart, holdPart, retainedPart } from "./config-part.ts";
 import type {
   DescriptorSetBytes,
   Desired,
@@ -35,6 +35,8 @@ export interface PodAssignment {
   readonly servedTierUid?: string | undefined;
   /** The uids of unreadable resources that may select the pod. The sidecar retains them. */
   readonly unreadUids?: readonly string[];
+  /** The pod must stay unready, so that a rollout waits for its queues. @default false */
+  readonly isHeld?: boolean;
 }
 
 export interface NamespaceTrust {
@@ -55,6 +57,7 @@ export class BoundedAssignment implements PodAssignment {
   readonly tiers: readonly DesiredTier[];
   readonly servedTierUid: string | undefined;
   readonly unreadUids: readonly string[];
+  readonly isHeld: boolean;
   #resources: ReadonlyMap<string, Desired> | undefined;
 
   constructor(assignment: PodAssignment) {
@@ -65,6 +68,7 @@ export class BoundedAssignment implements PodAssignment {
     this.tiers = firstByName(tiers);
     this.servedTierUid = servedTierUid;
     this.unreadUids = unreadUids;
+    this.isHeld = assignment.isHeld ?? false;
   }
 
   /** The resources by uid. Built on first use, because thousands of pods may not be attached. */
@@ -88,7 +92,8 @@ export function configSnapshot(
 ): Snapshot<ConfigPart> {
   const resources = [...assignment.resources.values()].map(({ part }) => part);
   const unread = assignment.unreadUids.map((uid) => retainedPart(uid));
-  return snapshotOf([...unread, ...resources, ...trustParts(trust)]);
+  const hold = assignment.isHeld ? [holdPart] : [];
+  return snapshotOf([...unread, ...resources, ...hold, ...trustParts(trust)]);
 }
 
 const trustPartCache = new WeakMap<NamespaceTrust, readonly Part<ConfigPart>[]>();

@@ -14,7 +14,7 @@ import {
   type DescriptorSet,
   DescriptorSetSchema,
 } from "../../../proto/gen/spillway/control/v1/node_config_pb.ts";
-import type { ConfigPart } from "../config/config-part.ts";
+import { type ConfigPart, holdPart } from "../config/config-part.ts";
 import type { Delta } from "../config/delta-tracker.ts";
 import type { ResolvedHubOptions } from "./hub-options.ts";
 import type { PodRecord } from "./pod-record.ts";
@@ -106,7 +106,7 @@ function nextConfigDelta(attachment: Attachment, record: PodRecord): ResponseKin
   dropUnnamedSets(attachment, record);
   // The sidecar may open a queue with this delta for which it has dropped the notice.
   attachment.sentNotices = undefined;
-  return { case: "configDelta", value: configDelta(delta) };
+  return { case: "configDelta", value: configDelta(delta, record.assignment.isHeld) };
 }
 
 /**
@@ -119,14 +119,17 @@ function dropUnnamedSets({ descriptorSets }: Attachment, { config }: PodRecord):
   for (const hash of descriptorSets) if (!named.has(hash)) descriptorSets.delete(hash);
 }
 
-function configDelta({ base, version, changed, removed }: Delta<ConfigPart>) {
-  const delta = create(ConfigDeltaSchema, { version, removed: [...removed] });
+function configDelta({ base, version, changed, removed }: Delta<ConfigPart>, isHeld: boolean) {
+  const uids = removed.filter((key) => key !== holdPart.key);
+  const delta = create(ConfigDeltaSchema, { version, removed: uids, isHeld });
   if (base !== undefined) delta.base = base;
   for (const part of changed) {
     if (part.type === "resource") delta.resources.push(part.resource);
     else if (part.type === "retained") delta.retained.push(part.uid);
     else if (part.type === "announcementKey") delta.announcementKey = part.key;
-    else delta.trustBundle = create(TrustBundleSchema, { pem: part.bundlePem });
+    else if (part.type === "trust") {
+      delta.trustBundle = create(TrustBundleSchema, { pem: part.bundlePem });
+    }
   }
   return delta;
 }

@@ -27,7 +27,7 @@ interface Reported {
 
 /** Drops the fields that the operator does not use, because it stores one report per sidecar. */
 export function usedReport(report: Report): Report {
-  const { multicast, peerAddress, draining, tiers } = report;
+  const { multicast, peerAddress, draining, isReleased, tiers } = report;
   const interned = new Map<string, string>();
   // The queues of one node share providers, so each id is interned.
   const shared = (nodeIds: readonly string[]): string[] =>
@@ -55,6 +55,7 @@ export function usedReport(report: Report): Report {
     capabilities,
     tiers,
     draining,
+    isReleased,
     multicast,
     peerAddress,
     unreachableNodes: shared(report.unreachableNodes),

@@ -20,12 +20,13 @@ import {
   retainedTier,
   type PodAssignment,
   sharedTier,
+  standbyDemand,
 } from "../../control/index.ts";
 import type { Capability, Demand, SessionTier } from "../../../resources/index.ts";
 import type { CachedTier } from "../cache/cached-resource.ts";
 import type { CachedPod } from "../cache/cluster-objects.ts";
 import { KindAssignments } from "./kind-assignments.ts";
-import { assignedPod, servedTierOf } from "../cache/pod-view.ts";
+import { assignedPod, isStandbyOf, servedTierOf } from "../cache/pod-view.ts";
 import type { Sidecars } from "../ports.ts";
 import type { NamespaceQuota } from "../quota/namespace-quota.ts";
 import { byUid } from "../cache/reported.ts";
@@ -69,8 +70,11 @@ export class Assignments {
     this.tiers = new KindAssignments({ served: desiredTier, retained: retainedTier }, quota);
   }
 
-  /** Sends a pod's assignment, once all resources that may select it have been reconciled. */
-  assign(pod: CachedPod): void {
+  /**
+   * Sends a pod's assignment, once all resources that may select it have been reconciled.
+   * @param isHeld the pod must stay unready, so that a rollout waits.
+   */
+  assign(pod: CachedPod, isHeld = false): void {
     const { cluster, sidecars } = this.#components;
     // We cannot know what selects it, so its sidecar continues with what it has. Release its last
     // assignment, which would keep old contracts in memory.
@@ -89,13 +93,17 @@ export class Assignments {
     const unreadUids = [demands, capabilities, tiers].flatMap((it) => it.unreadUids);
     if (unreadUids.length > maxInvalid) return;
     const [servedTier] = servedTierOf(pod) === undefined ? [] : selecting.tiers;
+    const standsBy = byUid(
+      [...selecting.demands, ...invalid.demands].filter((it) => isStandbyOf(it, pod)),
+    );
     const assignment: PodAssignment = {
       pod: assignedPod(pod),
-      demands: demands.desired,
+      demands: demands.desired.map((it) => (standsBy.has(it.uid) ? standbyDemand(it) : it)),
       capabilities: capabilities.desired,
       tiers: this.#withParticipants(tiers.desired, selecting.tiers, pod),
       ...(servedTier === undefined ? {} : { servedTierUid: servedTier.metadata.uid }),
       unreadUids,
+      ...(isHeld && { isHeld }),
     };
     sidecars.assign(assignment);
     this.#charge(pod, this.#estimateBytes(assignment, servedTier));

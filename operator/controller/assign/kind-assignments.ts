@@ -6,7 +6,7 @@ import type {
 import type { StoredMetadata } from "../../../resources/index.ts";
 import type { AnyResource, CachedSpec } from "../cache/cached-resource.ts";
 import type { CachedPod } from "../cache/cluster-objects.ts";
-import { doesSelect } from "../cache/pod-view.ts";
+import { isGivenTo, type Selecting } from "../cache/pod-view.ts";
 import type { NamespaceQuota } from "../quota/namespace-quota.ts";
 import { ServedSets } from "../quota/served-sets.ts";
 
@@ -27,7 +27,7 @@ export interface MessageBuilders<Resource extends AnyResource, Desired> {
 }
 
 /** Anything with a uid. */
-interface Named {
+interface Named extends Pick<Selecting, "term"> {
   readonly metadata: { readonly uid: string };
 }
 
@@ -125,7 +125,7 @@ export class KindAssignments<Resource extends AnyResource, Desired> {
       const reconciled = this.#all.get(metadata.uid);
       if (reconciled === undefined) return undefined;
       if (reconciled === "invalid") unreadUids.push(metadata.uid);
-      else if (selects.has(it) || doesSelect(lastValid(reconciled), pod)) {
+      else if (selects.has(it) || isGivenTo({ ...lastValid(reconciled), term: it.term }, pod)) {
         reconciled.message ??= this.#build(reconciled);
         desired.push(reconciled.message);
       }

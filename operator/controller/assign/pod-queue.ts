@@ -3,10 +3,13 @@ import type { Assignments } from "./assignments.ts";
 import type { CachedAny } from "../cache/cached-resource.ts";
 import type { CachedPod } from "../cache/cluster-objects.ts";
 import type { ClusterCache } from "../cache/cluster-cache.ts";
+import { requeue } from "../loops/resource-loop.ts";
+import type { RolloutHolds } from "../terms/rollout-holds.ts";
 
 export interface PodQueueComponents {
   readonly cluster: Pick<ClusterCache, "pods" | "podsSelectedBy">;
   readonly assignments: Pick<Assignments, "assign">;
+  readonly holds: Pick<RolloutHolds, "review" | "reviewAfterMs">;
   /** Creates the controller that runs the queue. */
   readonly controller: (
     name: string,
@@ -21,12 +24,13 @@ export class PodQueue {
   /** Keys are not collected before the start, or those of deleted pods would pile up. */
   #isStarted = false;
 
-  constructor({ cluster, assignments, controller }: PodQueueComponents) {
+  constructor({ cluster, assignments, holds, controller }: PodQueueComponents) {
     this.#cluster = cluster;
     this.#queue = controller("pod", (key) => {
       const pod = cluster.pods.get(key);
-      if (pod !== undefined) assignments.assign(pod);
-      return Promise.resolve({});
+      if (pod === undefined) return Promise.resolve({});
+      assignments.assign(pod, holds.review(pod));
+      return Promise.resolve(requeue(holds.reviewAfterMs(pod.metadata.uid ?? "")));
     });
   }
 

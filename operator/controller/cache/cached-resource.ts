@@ -21,6 +21,7 @@ import {
   type Demand,
   type DemandStatus,
   type FieldRefusal,
+  hasStandbys,
   type ReadStored,
   readStoredTerm,
   type ReliefPodOptions,
@@ -72,6 +73,8 @@ export type CachedTier = CachedResource<"SessionTier", SessionTier, SessionTierS
 export interface CachedAny {
   readonly metadata: CachedMetadata;
   readonly cachedSpec?: Pick<CachedSpec<unknown>, "summary">;
+  /** Only a Demand has one. */
+  readonly term?: StoredTerm;
 }
 
 /** A valid spec, or why it is invalid. */
@@ -117,6 +120,10 @@ export interface SpecSummary {
   readonly maxItems?: number;
   /** Only for a Demand with durability Replicated. */
   readonly isReplicated?: boolean;
+  /** Only for a Demand whose workers may keep its queue. */
+  readonly hasStandbys?: boolean;
+  /** Only for a Demand with schedules. */
+  readonly hasSchedules?: boolean;
   /** Only for a Demand with `queue.dedicated`. */
   readonly dedicated?: DedicatedQueue;
   /** Only for a SessionTier whose pods share their sessions. */
@@ -235,6 +242,8 @@ const transformWithoutTerm = createTransform(
     maxProviders: resource.spec.maxProviders,
     maxItems: resource.spec.queue.maxItems,
     ...(resource.spec.queue.durability === "Replicated" && { isReplicated: true }),
+    ...(hasStandbys(resource.spec) && { hasStandbys: true }),
+    ...((resource.spec.schedules?.length ?? 0) > 0 && { hasSchedules: true }),
     ...dedicatedSummary(resource.spec.queue),
   }),
   (spec) => ({ ...spec, contract: slimContract(spec.contract) }),

@@ -92,6 +92,7 @@ export class Caches {
       indexes: {
         namespace: inNamespace,
         uid: ({ metadata }) => [metadata.uid ?? ""],
+        workload: (it) => toList(it.workload).map((of) => `${it.metadata.namespace ?? ""}/${of}`),
         relayOf: (it) =>
           toList(relayTierOf(it)).map((tier) => `${it.metadata.namespace ?? ""}/${tier}`),
       },

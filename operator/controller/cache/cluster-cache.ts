@@ -4,6 +4,7 @@ import { zoneLabel } from "../../manifests/index.ts";
 import {
   type FrontReport,
   isOlder,
+  type KeptQueue,
   type ReliefPod,
   type PoolReport,
   type QueuePod,
@@ -30,7 +31,14 @@ import { Caches, type CachesComponents } from "./caches.ts";
 import { type CachedPod, isReady, reliefTierOf } from "./cluster-objects.ts";
 import { caFingerprints } from "../trust/injected-trust.ts";
 import { type RemovedPod, RemovedPods } from "./removed-pods.ts";
-import { dedicatedDemandOf, doesSelect, observedPod, servedTierOf } from "./pod-view.ts";
+import {
+  dedicatedDemandOf,
+  doesSelect,
+  isGivenTo,
+  isStandbyOf,
+  observedPod,
+  servedTierOf,
+} from "./pod-view.ts";
 import type { Sidecars } from "../ports.ts";
 import { byUid, type PodState, reportedOf } from "./reported.ts";
 import type { TargetRef } from "./scale-client.ts";
@@ -84,6 +92,8 @@ export class ClusterCache extends Caches {
   readonly #removed = new RemovedPods();
   /** Memoized by route until an input changes, because all Demands of a route need it. */
   readonly #supplies = new Map<string, Supply>();
+  /** Memoized in the same way. */
+  readonly #workers = new Map<string, readonly PodState[]>();
   /**
    * Memoized by `namespace/name` of the tier, because thousands of pods may use hundreds of tiers.
    */
@@ -132,7 +142,8 @@ export class ClusterCache extends Caches {
     return this.podsSelectedBy(demand).map((cached) => {
       const podState = this.#podState(cached);
       const starts = queueIncarnationsOf(podState, demand.metadata.uid, this.#originMs);
-      return { ...this.#queuePod(demand, podState), ...(starts.length > 0 && { starts }) };
+      const role = isStandbyOf(demand, cached) && { isStandby: true };
+      return { ...this.#queuePod(demand, podState), ...role, ...(starts.length > 0 && { starts }) };
     });
   }
 
@@ -267,6 +278,53 @@ export class ClusterCache extends Caches {
     return this.demands.byIndex("route", route);
   }
 
+  /** The Capabilities of a route. */
+  capabilitiesOf(route: string): CachedCapability[] {
+    return this.capabilities.byIndex("route", route);
+  }
+
+  /** The pods whose sidecars report a Capability of a route. */
+  workersOf(route: string): readonly PodState[] {
+    const offers = byUid(this.capabilitiesOf(route));
+    if (offers.size === 0) return [];
+    const workers =
+      this.#workers.get(route) ??
+      this.#podStatesIn(splitKey(route).namespace ?? "").filter(
+        ({ cached, state }) => reportedOf(offers, state?.report?.capabilities, cached).length > 0,
+      );
+    if (this.#workers.size >= maxSelected) this.#workers.clear();
+    this.#workers.set(route, workers);
+    return workers;
+  }
+
+  /** The replicated queues of a route that have no dedicated pods, and have ever begun. */
+  keptQueuesOf(route: string): KeptQueue[] {
+    return this.demandsOf(route).flatMap((demand): KeptQueue[] => {
+      const { term, cachedSpec } = demand;
+      const { dedicated, hasStandbys = false, hasSchedules = false } = cachedSpec?.summary ?? {};
+      if (term === undefined || dedicated !== undefined) return [];
+      const members = term.closed === true ? [] : [term.primary, term.backup ?? []].flat();
+      const primary = this.podOf(members[0]?.uid ?? "");
+      const items = primary && this.#queuePod(demand, this.#podState(primary)).report?.part?.items;
+      const count = items ? items.ready + items.delayed + items.leased + items.dead : 0;
+      const hasProducerBesides = (podUids: ReadonlySet<string>): boolean =>
+        this.podsSelectedBy(demand).some((it) => {
+          const { uid, deleted, terminated, pending } = observedPod(it);
+          const isLasting = !deleted && !terminated && !pending && it.isOfJob !== true;
+          return isLasting && !podUids.has(uid) && doesSelect(demand, it);
+        });
+      return [
+        {
+          members: members.map(({ uid }) => uid),
+          isPrimaryStandby: primary !== undefined && isStandbyOf(demand, primary),
+          hasStandbys,
+          hasState: hasSchedules || count > 0,
+          hasProducerBesides,
+        },
+      ];
+    });
+  }
+
   /** The Capabilities that scale for the work of a route. */
   scalingBy(route: string): CachedCapability[] {
     return this.capabilities.byIndex("scalesBy", route);
@@ -280,7 +338,7 @@ export class ClusterCache extends Caches {
   }
 
   #findSupply(route: string): Supply {
-    const offers = byUid(this.capabilities.byIndex("route", route));
+    const offers = byUid(this.capabilitiesOf(route));
     const stalled = this.#podStatesIn(splitKey(route).namespace ?? "").flatMap(
       ({ cached, state }) =>
         reportedOf(offers, state?.report?.capabilities, cached).flatMap(({ metadata }) => {
@@ -317,7 +375,7 @@ export class ClusterCache extends Caches {
     return selectingIn(this.capabilities, pod).map(({ metadata }) => metadata.uid);
   }
 
-  /** The resources that select a pod. */
+  /** The resources that select a pod, and the Demands for which it stands by. */
   selecting(pod: CachedPod) {
     return {
       demands: selectingIn(this.demands, pod),
@@ -326,12 +384,12 @@ export class ClusterCache extends Caches {
     };
   }
 
-  /** The pods that a resource selects, with a tier's own pods. None if it is invalid. */
+  /** The pods that a resource selects, with its own pods and its standbys. None if invalid. */
   podsSelectedBy(object: CachedAny): CachedPod[] {
     const known = this.#selected.get(object);
     if (known !== undefined) return known;
     const all = this.pods.byIndex("namespace", object.metadata.namespace);
-    const pods = all.filter((pod) => doesSelect(object, pod));
+    const pods = all.filter((pod) => isGivenTo(object, pod));
     if (this.#selected.size >= maxSelected) this.#selected.clear();
     this.#selected.set(object, pods);
     return pods;
@@ -358,6 +416,7 @@ export class ClusterCache extends Caches {
   #listen(): void {
     const forgetSupplies = (): void => {
       this.#supplies.clear();
+      this.#workers.clear();
     };
     this.pods.onChange((change) => {
       this.#selected.clear();
@@ -395,7 +454,7 @@ export class ClusterCache extends Caches {
     if (pending || terminated) return queues;
     // One unreported queue is enough to make the pod's work unknown.
     for (const demand of demands.values()) {
-      if (known.has(demand) || !hasQueue(demand, cached) || !doesSelect(demand, cached)) continue;
+      if (known.has(demand) || !hasQueue(demand, cached) || !isGivenTo(demand, cached)) continue;
       return [...queues, { pod: observedPod(cached), maxItems: 0, maxProviders: 0 }];
     }
     return queues;
@@ -451,7 +510,7 @@ function selectingIn<Cached extends CachedAny & ApiObject>(
 ): Cached[] {
   return cache
     .byIndex("namespace", pod.metadata.namespace ?? "")
-    .filter((it) => doesSelect(it, pod));
+    .filter((it) => isGivenTo(it, pod));
 }
 
 /** Only the primary of a replicated queue counts, so its items and limits count once. */

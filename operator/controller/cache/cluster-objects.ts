@@ -2,7 +2,7 @@
  * Pods and ConfigMaps in the informer caches. They are reduced to the fields that are read, so that
  * the operator's memory does not depend on what others write into them.
  */
-import { labels as ownLabels, podDeletionCost } from "../../manifests/index.ts";
+import { labels as ownLabels, podDeletionCost, workloadOf } from "../../manifests/index.ts";
 import { type ApiObject, type ResourceType, resourceType } from "../../kubernetes/index.ts";
 import { type InjectedTrust, injectedTrust } from "../trust/injected-trust.ts";
 import { slimMetadata } from "./slim-metadata.ts";
@@ -14,6 +14,8 @@ export interface CachedPod extends ApiObject {
   readonly hasTooManyLabels?: true;
   /** A Job owns it, so it is about to end. */
   readonly isOfJob?: true;
+  /** The kind and the name of the workload whose rollouts replace it, if there is one. */
+  readonly workload?: string;
   /** Retained only for relief pods. */
   readonly spec?: NonNullable<Parameters<typeof injectedTrust>[0]["spec"]> & {
     readonly nodeName?: string;
@@ -69,11 +71,13 @@ export function slimPod(pod: CachedPod): CachedPod {
   };
   const trust = injectedTrust(pod);
   const isOfJob = metadata.ownerReferences?.some(({ kind }) => kind === "Job") === true;
+  const workload = workloadOf(metadata);
   const cached = {
     metadata: slim,
     ...(trust === undefined ? {} : { trust }),
     ...(hasTooManyLabels ? { hasTooManyLabels } : {}),
     ...(isOfJob ? { isOfJob } : {}),
+    ...(workload !== undefined && { workload }),
     ...(nodeName !== undefined && reliefTierOf(pod) !== undefined ? { spec: { nodeName } } : {}),
   };
   if (status === undefined) return cached;

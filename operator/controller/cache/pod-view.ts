@@ -2,7 +2,7 @@
 import type { AssignedPod } from "../../control/index.ts";
 import { labels, podDeletionCost, removedFirst } from "../../manifests/index.ts";
 import type { ObservedPod } from "../../reconcile/index.ts";
-import { selects } from "../../../resources/index.ts";
+import { selects, type StoredTerm } from "../../../resources/index.ts";
 import type { CachedSpec } from "./cached-resource.ts";
 import { type CachedPod, hasRun, isReady, reliefTierOf } from "./cluster-objects.ts";
 
@@ -41,6 +41,7 @@ export function dedicatedDemandOf(pod: CachedPod): string | undefined {
 export interface Selecting {
   readonly metadata: { readonly name: string };
   readonly cachedSpec?: Pick<CachedSpec<unknown>, "summary">;
+  readonly term?: Pick<StoredTerm, "standbys"> | undefined;
 }
 
 /**
@@ -56,6 +57,18 @@ export function doesSelect({ metadata, cachedSpec }: Selecting, pod: CachedPod):
   if (demand !== undefined)
     return cachedSpec.summary.dedicated !== undefined && metadata.name === demand;
   return selects(cachedSpec.summary.selector, pod.metadata.labels ?? {});
+}
+
+/** Whether a Demand does not select a pod of its namespace, but has it as a standby. */
+export function isStandbyOf(demand: Selecting, pod: CachedPod): boolean {
+  const isStored = demand.term?.standbys?.some(({ uid }) => uid === pod.metadata.uid) === true;
+  return isStored && !doesSelect(demand, pod);
+}
+
+/** Whether a pod's sidecar gets a valid resource of its namespace. */
+export function isGivenTo(resource: Selecting, pod: CachedPod): boolean {
+  if (resource.cachedSpec?.summary === undefined) return false;
+  return doesSelect(resource, pod) || isStandbyOf(resource, pod);
 }
 
 /** A pod as the control stream sees it. Only relief pods have roles. */

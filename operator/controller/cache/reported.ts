@@ -1,6 +1,6 @@
 import type { CachedAny } from "./cached-resource.ts";
 import type { CachedPod } from "./cluster-objects.ts";
-import { doesSelect } from "./pod-view.ts";
+import { isGivenTo } from "./pod-view.ts";
 import type { SidecarState } from "../ports.ts";
 
 /** A pod and the state of its sidecar. */
@@ -15,12 +15,12 @@ export function byUid<Cached extends CachedAny>(
   return new Map(all.map((it) => [it.metadata.uid, it]));
 }
 
-/** The resources that select a pod and appear in its sidecar's report. */
+/** The resources that a pod is given, and that appear in its sidecar's report. */
 export function reportedOf<Cached extends CachedAny>(
   resources: ReadonlyMap<string, Cached>,
   reports: readonly { readonly resource?: { readonly uid: string } }[] = [],
   pod: CachedPod,
 ): Cached[] {
   const reported = reports.flatMap(({ resource }) => resources.get(resource?.uid ?? "") ?? []);
-  return [...new Set(reported)].filter((it) => doesSelect(it, pod));
+  return [...new Set(reported)].filter((it) => isGivenTo(it, pod));
 }

@@ -167,8 +167,9 @@ export class CapabilityLoop {
       await yieldToEventLoop();
     }
     const work = workOfRoute(queues, cluster.nowMs());
+    const kept = cluster.keptQueuesOf(routeOf(capability));
     try {
-      return { work, target: await scales.read(target, pods, signal) };
+      return { work, kept, target: await scales.read(target, pods, signal) };
     } catch (error) {
       // Reconcile everything except the target, which is read again soon.
       if (error instanceof ApiError) return { work };

@@ -1,8 +1,12 @@
 /** The pods of a Demand, as the authority of its replicated queue sees them. */
 import type { DemandPod } from "../../../sidecar/terms/queue-term.ts";
+import type { Worker } from "../../../sidecar/terms/standbys.ts";
+import type { StoredTerm } from "../../../resources/index.ts";
+import type { ClusterCache } from "../cache/cluster-cache.ts";
+import type { Sidecars } from "../ports.ts";
 import type { CachedDemand } from "../cache/cached-resource.ts";
 import type { CachedPod } from "../cache/cluster-objects.ts";
-import { dedicatedDemandOf, observedPod } from "../cache/pod-view.ts";
+import { dedicatedDemandOf, doesSelect, observedPod } from "../cache/pod-view.ts";
 import type { PodState } from "../cache/reported.ts";
 
 /** Whether a selected pod may be the primary or the backup of the Demand's queue. */
@@ -38,4 +42,35 @@ export function demandPodOf(
     startedAtMs: createdAtMs,
     host: state?.kubeNode ?? "",
   };
+}
+
+/** Whether a pod that the Demand does not select may be named its standby. */
+export function mayStandBy(demand: CachedDemand, pod: CachedPod, cluster: ClusterCache): boolean {
+  const { hasStandbys, route = "" } = demand.cachedSpec?.summary ?? {};
+  return hasStandbys === true && cluster.capabilitiesOf(route).some((it) => doesSelect(it, pod));
+}
+
+/**
+ * The Demand's standbys, and the other workers that could become one.
+ * @param term the stored term, which the cached Demand may not have yet.
+ */
+export function workersOf(
+  demand: CachedDemand,
+  term: StoredTerm | undefined,
+  { cluster, sidecars }: { cluster: ClusterCache; sidecars: Pick<Sidecars, "stateOf"> },
+): Worker[] {
+  const { hasStandbys, route = "" } = demand.cachedSpec?.summary ?? {};
+  const standbys = (term?.standbys ?? []).flatMap(({ uid }) => {
+    const cached = cluster.podOf(uid);
+    const isOwn = cached?.metadata.namespace === demand.metadata.namespace;
+    return isOwn ? [{ cached, state: sidecars.stateOf(uid) }] : [];
+  });
+  const isStandby = (pod: CachedPod): boolean => standbys.some(({ cached }) => cached === pod);
+  const others = hasStandbys ? cluster.workersOf(route).filter((it) => !isStandby(it.cached)) : [];
+  return [...standbys, ...others].flatMap((it) => {
+    const pod = doesSelect(demand, it.cached) ? undefined : demandPodOf(demand, it, true);
+    if (pod === undefined) return [];
+    const isEligible = !isStandby(it.cached) || mayStandBy(demand, it.cached, cluster);
+    return [{ ...pod, isEligible, isConnected: it.state?.attached === true }];
+  });
 }

@@ -36,8 +36,9 @@ import type {
 import { deepEqual, failoverEvents, lossOfTerm, type ObservedTerm } from "../../reconcile/index.ts";
 import type { CachedDemand } from "../cache/cached-resource.ts";
 import type { ClusterCache } from "../cache/cluster-cache.ts";
+import { doesSelect } from "../cache/pod-view.ts";
 import type { Sidecars } from "../ports.ts";
-import { demandPodOf, isPendingPod } from "./queue-pods.ts";
+import { demandPodOf, isPendingPod, mayStandBy, workersOf } from "./queue-pods.ts";
 import { reloadMs } from "../quota/namespace-quota.ts";
 import { recordEvents, requeue } from "../loops/resource-loop.ts";
 import { isNewer } from "../loops/status-writer.ts";
@@ -80,7 +81,7 @@ interface Queue {
   attempt?: { readonly term: StoredTerm; readonly decision: TermDecision };
   /** The uids of members whose pods are known not to exist. */
   gone: readonly string[];
-  /** It is empty between two reconciles. */
+  /** The selected pods and the standbys. It is empty between two reconciles. */
   pods: readonly DemandPod[];
   /** The last report of a primary. */
   report?: QueueReport | undefined;
@@ -107,6 +108,11 @@ export class TermLoop {
     if (cachedSpec?.summary?.isReplicated !== true) return undefined;
     const unreviewed = { term, ended: [], eligiblePods: 1, sharesNode: false, loss: undefined };
     return this.#queues.get(metadata.uid)?.observed ?? unreviewed;
+  }
+
+  /** The last notice that the members of the term were sent. */
+  noticeOf({ metadata }: CachedDemand): TermNotice | undefined {
+    return this.#queues.get(metadata.uid)?.notice;
   }
 
   /** Forgets a deleted Demand. */
@@ -152,7 +158,7 @@ export class TermLoop {
       const waitMs = queue.authority.nextDeadlineMs() - cluster.nowMs();
       return requeue(waitMs > 0 ? waitMs : Infinity);
     }
-    const term = termToStored(decision.term, (uid) => this.#nameOf(uid, queue));
+    const term = termToStored(decision.term, (uid) => this.#nameOf(uid, demand, queue));
     queue.attempt = { term, decision };
     const stored = await this.#store.compareAndSet(demand, { known: queue.stored, term }, signal);
     if (stored === undefined) return {};
@@ -230,19 +236,28 @@ export class TermLoop {
   #observePods(demand: CachedDemand, queue: Queue): void {
     const { cluster, sidecars } = this.#components;
     const members = membersOf(queue).map(({ uid }) => uid);
-    const found = cluster.podsSelectedBy(demand).flatMap((cached) => {
+    const selected = cluster.podsSelectedBy(demand).filter((it) => doesSelect(demand, it));
+    const found = selected.flatMap((cached) => {
       const { uid = "" } = cached.metadata;
       const state = sidecars.stateOf(uid);
       const pod = demandPodOf(demand, { cached, state }, members.includes(uid));
-      return pod === undefined ? [] : [{ pod, status: state?.queues?.get(demand.metadata.uid) }];
+      return pod === undefined ? [] : [{ pod, state }];
     });
     const pods = found.map(({ pod }) => pod);
-    queue.pods = pods;
+    const workers = workersOf(demand, queue.stored.term, this.#components);
+    const standbyUids = queue.stored.term?.standbys?.map(({ uid }) => uid) ?? [];
+    for (const pod of workers.filter(({ nodeId }) => standbyUids.includes(nodeId))) {
+      found.push({ pod, state: sidecars.stateOf(pod.nodeId) });
+    }
+    queue.pods = found.map(({ pod }) => pod);
     queue.authority.setPods(pods, this.#unselectedMembers(demand, queue), {
-      isPodPending: cluster.podsSelectedBy(demand).some((it) => isPendingPod(demand, it)),
+      isPodPending:
+        selected.some((it) => isPendingPod(demand, it)) || this.#awaitsWorker(demand, queue),
       hasDisks: demand.cachedSpec?.summary?.dedicated?.storage !== undefined,
+      workers: { demand: demand.metadata.name, pods: workers },
     });
-    for (const { pod, status } of found) {
+    for (const { pod, state } of found) {
+      const status = state?.queues?.get(demand.metadata.uid);
       if (status === undefined) continue;
       const isRepeat = status.request !== undefined && this.#heard.has(status);
       if (status.request !== undefined) this.#heard.add(status);
@@ -257,6 +272,15 @@ export class TermLoop {
     const report = state?.queues?.get(demand.metadata.uid)?.report;
     const from = { nodeId, incarnation: Number(state?.incarnation) };
     if (report?.hasLeft === true) queue.authority.heard(from, { report });
+  }
+
+  /** Whether all pods are stopping, and a worker is starting that could take the queue over. */
+  #awaitsWorker(demand: CachedDemand, { pods }: Queue): boolean {
+    const { cluster } = this.#components;
+    if (pods.length === 0 || pods.some(({ state }) => state === "running")) return false;
+    return cluster.pods
+      .byIndex("namespace", demand.metadata.namespace)
+      .some((it) => isPendingPod(demand, it) && mayStandBy(demand, it, cluster));
   }
 
   #unselectedMembers(demand: CachedDemand, queue: Queue): DemandPod[] {
@@ -279,10 +303,10 @@ export class TermLoop {
     return start?.demands?.find((it) => it.resource?.uid === metadata.uid && it.primaryTerm > 0n);
   }
 
-  #nameOf(podUid: string, queue: Queue): string {
+  #nameOf(podUid: string, { metadata }: CachedDemand, queue: Queue): string {
     const { cluster } = this.#components;
     const pod = cluster.podOf(podUid);
-    const isOwn = pod !== undefined && queue.pods.some(({ nodeId }) => nodeId === podUid);
+    const isOwn = pod?.metadata.namespace === metadata.namespace;
     // A sidecar can name any uid, and must not learn the names of other namespaces' pods.
     return isOwn
       ? pod.metadata.name

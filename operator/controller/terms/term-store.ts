@@ -55,8 +55,9 @@ export class TermStore {
     const locator = { namespace, name, subresource: "status" };
     const options = { type: "merge", fieldManager: fieldManagers.demandTerm, timeoutMs } as const;
     // In a merge patch, only null removes a field.
-    const { backup = null, closed = null, finishedSince = null } = term;
-    const status = { term: { ...term, backup, closed, finishedSince } satisfies EveryField };
+    const { backup = null, closed = null, finishedSince = null, standbys = null } = term;
+    const optional = { backup, closed, finishedSince, standbys };
+    const status = { term: { ...term, ...optional } satisfies EveryField };
     let { resourceVersion } = known;
     for (let attempt = 1; ; attempt += 1) {
       try {
@@ -105,17 +106,20 @@ export function versionOf({ term, metadata }: CachedDemand): TermVersion {
   return { term, resourceVersion: metadata.resourceVersion };
 }
 
-export function termFromStored({ primary, backup, closed, ...numbers }: StoredTerm): Term {
+export function termFromStored(stored: StoredTerm): Term {
+  const { primary, backup, closed, standbys, ...numbers } = stored;
   const memberOf = ({ uid, incarnation }: StoredTerm["primary"]) => ({ nodeId: uid, incarnation });
   const members = { primary: memberOf(primary), backup: backup && memberOf(backup) };
-  return { ...numbers, ...members, ...(closed && { isClosed: true }) };
+  const workers = standbys && { standbys: standbys.map(({ uid }) => uid) };
+  return { ...numbers, ...members, ...workers, ...(closed && { isClosed: true }) };
 }
 
 export function termToStored(
-  { primary, backup, isClosed, ...numbers }: Term,
+  { primary, backup, isClosed, standbys, ...numbers }: Term,
   nameOf: (podUid: string) => string,
 ): StoredTerm {
   const of = ({ nodeId: uid, incarnation }: Member) => ({ pod: nameOf(uid), uid, incarnation });
   const members = { primary: of(primary), ...(backup && { backup: of(backup) }) };
-  return { ...numbers, ...members, ...(isClosed && { closed: true }) };
+  const workers = standbys && { standbys: standbys.map((uid) => ({ pod: nameOf(uid), uid })) };
+  return { ...numbers, ...members, ...workers, ...(isClosed && { closed: true }) };
 }

@@ -11,6 +11,7 @@
  */
 import {
   type Condition,
+  defaultGraceSeconds,
   type Edit,
   type Expression,
   isList,
@@ -223,6 +224,8 @@ export function expressionInCel(expression: Expression): string {
     }
     case "first-container":
       return "object.spec.containers[0].name";
+    case "grace-seconds":
+      return `string(object.spec.?terminationGracePeriodSeconds.orValue(${defaultGraceSeconds}))`;
   }
 }
 

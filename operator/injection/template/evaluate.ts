@@ -3,6 +3,7 @@ import { quantityBytes } from "../../../resources/index.ts";
 import { applyAddition, type Addition } from "./addition.ts";
 import {
   type Condition,
+  defaultGraceSeconds,
   type Edit,
   type Expression,
   isList,
@@ -129,6 +130,10 @@ export function evaluateExpression(expression: Expression, context: Context): st
     case "first-container": {
       const name = at(context.pod, ["spec", "containers", 0, "name"]);
       return typeof name === "string" ? name.slice(0, maxNameLength) : "";
+    }
+    case "grace-seconds": {
+      const seconds = at(context.pod, ["spec", "terminationGracePeriodSeconds"]);
+      return String(typeof seconds === "number" ? seconds : defaultGraceSeconds);
     }
   }
 }

@@ -24,7 +24,7 @@ export const trustBundleVariable = "SPILLWAY_TRUST_BUNDLE";
 /** The name of the port for probes. */
 export const adminPort = "spillway-admin";
 
-const args = [
+export const sidecarArguments = [
   text("--control=", setting("control")),
   sidecarArgument,
   `--trust-bundle-pem=$(${trustBundleVariable})`,
@@ -59,7 +59,7 @@ export const sidecarContainer: Fields = {
   name: sidecarName,
   image: setting("image"),
   imagePullPolicy: setting("imagePullPolicy"),
-  args,
+  args: sidecarArguments,
   env,
   ports: [
     tcpPort("spillway-peer", setting("peerPort")),

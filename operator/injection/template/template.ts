@@ -16,7 +16,12 @@ export type Expression =
   /** The sum of byte quantities, as a quantity. */
   | { readonly $: "sum"; readonly of: readonly Expression[] }
   /** The name of the pod's first container. */
-  | { readonly $: "first-container" };
+  | { readonly $: "first-container" }
+  /** The pod's `terminationGracePeriodSeconds`, as a string. */
+  | { readonly $: "grace-seconds" };
+
+/** The API server gives this grace period to a pod that names none. */
+export const defaultGraceSeconds = 30;
 
 /** The condition of a `When`. The first variant holds if the pod has the annotation. */
 export type Condition =

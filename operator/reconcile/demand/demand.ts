@@ -129,7 +129,7 @@ function countsOf(
     ),
   );
   return {
-    selectedPods: active.length,
+    selectedPods: active.filter(({ isStandby }) => isStandby !== true).length,
     queues: replicated === undefined ? applied.length : Number(replicated.outage === undefined),
     ...(unknown ? {} : knownCounts(parts)),
     ...(Number.isFinite(oldest)
@@ -184,7 +184,8 @@ function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput)
   const stalled = supply.stalled.filter(({ pod }) => connected.has(pod.uid));
   const idle = new Set(stalled.map(({ pod }) => pod.uid));
   const unserved = idle.size < connected.size ? undefined : notReadyBy(stalled);
-  const served = connected.size > 0 ? serving : withoutProviders(counts, supply);
+  const isServed = counts.selectedPods === 0 ? servingAtStandbys : serving;
+  const served = connected.size > 0 ? isServed : withoutProviders(counts, supply);
   const belowDesired =
     (counts.providerDeficit ?? 0) > 0 && unapplied === undefined && served !== scaledToZero;
   const rolling = rollingOut(surveyed);
@@ -226,6 +227,11 @@ const serving: ConditionValue = {
   status: "True",
   reason: "Serving",
   message: "Selected sidecars use this generation of the spec, and providers are connected.",
+};
+
+const servingAtStandbys: ConditionValue = {
+  ...serving,
+  message: "The selector matches no running pod, so nothing is added. Workers keep the queue.",
 };
 
 const queuePaused: ConditionValue = {

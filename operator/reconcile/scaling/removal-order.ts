@@ -32,17 +32,20 @@ export interface Replicas {
 export interface CandidateQuery {
   readonly count: number;
   readonly quiescing: ReadonlySet<string>;
+  /** See `rolesOf`. */
+  readonly roles: ReadonlyMap<string, number>;
   readonly nowMs: number;
 }
 
 const deployment: RemovalOrder = {
   usesDeletionCost: true,
   absent: (pods, { current, existing }) => Math.max(0, current - Math.max(existing, pods.length)),
-  ranked: (pods, { quiescing, nowMs }) =>
+  ranked: (pods, { quiescing, roles, nowMs }) =>
     pods
       .filter((it) => canQuiesce(it, nowMs))
       .toSorted(
         (left, right) =>
+          (roles.get(left.pod.uid) ?? 0) - (roles.get(right.pod.uid) ?? 0) ||
           Number(quiescing.has(right.pod.uid)) - Number(quiescing.has(left.pod.uid)) ||
           byLoad(left, right),
       ),

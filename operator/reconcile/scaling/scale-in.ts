@@ -26,6 +26,8 @@ export interface ScaleInInput {
   readonly targetKind: keyof typeof removalOrders;
   /** The target's pods that the Capability selects. */
   readonly pods: readonly Pod[];
+  /** See `rolesOf`. @default no pod is the member of a term */
+  readonly roles?: ReadonlyMap<string, number>;
   /** The number of the target's pods, including those that have no sidecar or are not selected. */
   readonly existing: number;
   /** The target's `spec.replicas`. */
@@ -68,8 +70,14 @@ export function scaleInStep(input: ScaleInInput, state: ScaleInState, nowMs: num
   const cooldownUntilMs = overdue.length > 0 ? nowMs + undoAfterMs : state.cooldownUntilMs;
   const before = new Map(groups.quiescing.map((it) => [it.podUid, it]));
   const count = surplus - absent;
-  const quiescing = order
-    .ranked(remaining, { count, quiescing: new Set(before.keys()), nowMs })
+  const { roles = new Map<string, number>() } = input;
+  const ranked = order.ranked(remaining, {
+    count,
+    quiescing: new Set(before.keys()),
+    roles,
+    nowMs,
+  });
+  const quiescing = withOneMember(ranked, input, remaining)
     .filter(({ pod }) => before.has(pod.uid) || nowMs >= cooldownUntilMs)
     .slice(0, count);
   const candidateOf = ({ pod }: Pod): Candidate =>
@@ -90,6 +98,18 @@ export function scaleInStep(input: ScaleInInput, state: ScaleInState, nowMs: num
     undone: overdue.flatMap(podOf),
     changesAfterMs: Math.min(...deadlines),
   };
+}
+
+/** Cuts the list before the member of a term that would leave at the same time as another. */
+function withOneMember(
+  ranked: readonly Pod[],
+  { pods, roles }: ScaleInInput,
+  remaining: readonly Pod[],
+): readonly Pod[] {
+  const isMember = ({ pod }: Pod): boolean => roles?.has(pod.uid) === true && !pod.terminated;
+  const leaving = pods.filter((it) => isMember(it) && !remaining.includes(it));
+  const second = ranked.filter(isMember)[leaving.length > 0 ? 0 : 1];
+  return second === undefined ? ranked : ranked.slice(0, ranked.indexOf(second));
 }
 
 /**

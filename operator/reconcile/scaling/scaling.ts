@@ -26,6 +26,10 @@
  *   after 30 s, and then no new candidate is chosen for another 30 s.
  * - terminating: it is being deleted, and stays quiesced until it is gone.
  *
+ * **Workers that keep a queue** (`kept-queues.ts`). The members of a term are removed last, and one
+ * at a time, so that each can hand over to a pod that stays. One replica stays, or is started,
+ * while a queue with unfinished items, dead items or schedules has no producer that could keep it.
+ *
  * **Failures.**
  *
  * - The write is conditional on the target's `resourceVersion`, so it never overwrites a change
@@ -51,6 +55,7 @@ import {
   type ScaleSpec,
   type StabilizationState,
 } from "./desired-replicas.ts";
+import { type KeptQueue, needsLastPod, rolesOf } from "./kept-queues.ts";
 import type { RouteWork } from "../route.ts";
 import { noScaleIn, type ScaleInState, type ScaleInStep, scaleInStep } from "./scale-in.ts";
 import { usableReplicas } from "./usable-replicas.ts";
@@ -76,6 +81,8 @@ export interface ObservedScaling {
   /** Absent if reading it failed this time. */
   readonly target?: ScaleTarget;
   readonly work: RouteWork;
+  /** @default none */
+  readonly kept?: readonly KeptQueue[];
   /** The name of the Capability that already scales this route or target. */
   readonly rivalScaler?: string;
 }
@@ -136,8 +143,10 @@ export function decideScaling(input: ScalingInput): ScalingOutcome {
     maxDemands: input.maxDemands,
     podUids: new Set(input.pods.map(({ pod }) => pod.uid)),
   });
+  const { kept = [] } = observed;
+  const minReplicas = Math.max(scale.minReplicas, Number(needsLastPod(kept, target.podUids)));
   const recommendation = desiredReplicas(
-    scale,
+    { ...scale, minReplicas },
     {
       items: observed.work.items,
       usable,
@@ -150,6 +159,7 @@ export function decideScaling(input: ScalingInput): ScalingOutcome {
     {
       targetKind: scale.targetRef.kind,
       pods: own,
+      roles: rolesOf(kept),
       existing: target.pods,
       current: target.replicas,
       desired: recommendation.desired,

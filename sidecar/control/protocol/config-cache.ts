@@ -43,6 +43,7 @@ export class ConfigCache {
   #peersVersion: Version | undefined;
   #trustBundle = "";
   #announcementKey: Uint8Array = new Uint8Array();
+  #isHeld = false;
 
   constructor(stored: StoredConfig = {}) {
     for (const set of stored.descriptorSets ?? []) this.addDescriptorSet(set);
@@ -68,6 +69,11 @@ export class ConfigCache {
   /** 32 secret bytes. Empty before the first delta. */
   get announcementKey(): Uint8Array {
     return this.#announcementKey;
+  }
+
+  /** Whether the pod must stay unready. It is not stored, so a restart ends the hold. */
+  get isHeld(): boolean {
+    return this.#isHeld;
   }
 
   resources(): readonly Resource[] {
@@ -106,6 +112,7 @@ export class ConfigCache {
     }
     if (delta.trustBundle !== undefined) this.#trustBundle = delta.trustBundle.pem;
     if (delta.announcementKey.length > 0) this.#announcementKey = delta.announcementKey;
+    this.#isHeld = delta.isHeld;
     this.#configVersion = delta.version;
     this.#dropUnnamedSets();
     return "applied";

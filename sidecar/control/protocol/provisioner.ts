@@ -126,7 +126,7 @@ export class Provisioner {
     if (sameVersion(version, this.#emittedVersion)) return [];
     const isFirst = this.#emittedVersion === undefined;
     this.#emittedVersion = version;
-    const { announcementKey } = this.cache;
+    const { announcementKey, isHeld } = this.cache;
     const configure: ControlEffect = {
       type: "configure",
       config: {
@@ -135,6 +135,7 @@ export class Provisioner {
         resources: this.cache.resources(),
         descriptorSets: this.cache.descriptorSets(),
         announcementKey,
+        ...(isHeld && { isHeld }),
       },
     };
     return isFirst ? [configure, this.#peers()] : [configure];

@@ -10,6 +10,8 @@ export interface AdminComponents extends ServerComponents {
   readonly readiness: () => Readiness;
   /** Whether the sidecar has received a configuration since its start. */
   readonly isConfigured: () => boolean;
+  /** Whether a rollout must wait for the queues of this new pod. @default false */
+  readonly isHeld?: () => boolean;
   /** See `NodeService.isSettled`. */
   readonly isSettled: () => boolean;
   /** The metrics that `/metrics` exposes. */
@@ -17,9 +19,9 @@ export interface AdminComponents extends ServerComponents {
 }
 
 /**
- * `/readyz?configured` checks only that the first configuration has arrived. The kubelet uses it,
- * so that a working pod stays ready even if its sidecar reports a problem later. `/readyz?settled`
- * is the probe of a Demand's dedicated pods.
+ * `/readyz?configured` checks only that the first configuration has arrived, and that a rollout
+ * need not wait. The kubelet uses it, so that a working pod stays ready even if its sidecar reports
+ * a problem later. `/readyz?settled` is the probe of a Demand's dedicated pods.
  */
 interface ReadyQuery {
   readonly Querystring: { readonly configured?: string; readonly settled?: string };
@@ -48,7 +50,8 @@ export class AdminServer {
     this.app.get("/healthz", async () => ({ status: "ok" }));
     this.app.get<ReadyQuery>("/readyz", async ({ query }, reply) => {
       const { ready, reasons } = components.readiness();
-      let isReady = query.configured === undefined ? ready : components.isConfigured();
+      const hasStarted = components.isConfigured() && components.isHeld?.() !== true;
+      let isReady = query.configured === undefined ? ready : hasStarted;
       if (query.settled !== undefined) isReady = components.isSettled();
       return reply.code(isReady ? 200 : 503).send({ ready: isReady, reasons });
     });

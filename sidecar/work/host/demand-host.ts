@@ -162,6 +162,11 @@ export class DemandHost implements ChannelHandler {
     return this.#prepared.contract;
   }
 
+  /** Whether the Demand does not select this pod, which only stands by for its queue. */
+  get isStandby(): boolean {
+    return this.#prepared.isStandby === true;
+  }
+
   /** How often the engine has run. Its state changes only then. */
   get runs(): number {
     return this.#runs;

@@ -395,7 +395,7 @@ export class Demands {
   }
 
   #unknown(name: string): ReturnType<typeof refusal> {
-    const known = this.configured.map((host) => host.name);
+    const known = this.configured.filter((host) => !host.isStandby).map((host) => host.name);
     return unknownResource("Demand", name, known);
   }
 }

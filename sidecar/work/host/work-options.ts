@@ -12,6 +12,7 @@ import type { WorkResources } from "../service/work-resource.ts";
 export interface PreparedDemand {
   readonly name: string;
   readonly uid?: string | undefined;
+  readonly isStandby?: boolean | undefined;
   readonly contract: NodeContract;
   readonly options: DemandOptions;
 }
@@ -36,11 +37,12 @@ export interface PreparedWork {
 export function prepareWork(resources: WorkResources, contracts: ContractCache): PreparedWork {
   const contractOf = contracts.resolveAll(resources);
   return {
-    demands: resources.demands.map(({ name, uid, contract: source, settings }) => {
+    demands: resources.demands.map(({ name, uid, isStandby, contract: source, settings }) => {
       const contract = contractOf(source);
       const encoded = encodeSchedules(settings.schedules, contract.resolved.request, Date.now());
       if (!encoded.ok) throw new NodeError("CONFIG_INVALID", `${name}: ${encoded.message}`);
-      return { name, uid, contract, options: demandOptions(settings, encoded.schedules) };
+      const options = demandOptions(settings, encoded.schedules);
+      return { name, uid, isStandby, contract, options };
     }),
     capabilities: resources.capabilities.map(({ name, contract, settings }) => ({
       name,

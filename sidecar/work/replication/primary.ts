@@ -1,13 +1,7 @@
 /** The queue at its primary: its backups, and the effects that wait for them. */
 import type { Confirmed } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import {
-  type DemandPod,
-  isSameMember,
-  type Member,
-  type QueueVersion,
-  type Term,
-} from "../../terms/queue-term.ts";
+import { isSameMember, type Member, type QueueVersion, type Term } from "../../terms/queue-term.ts";
 import { memberOf } from "../../terms/term-messages.ts";
 import type { PodMemory } from "../core/memory-charge.ts";
 import type { DemandEffect } from "../queue/demand-events.ts";
@@ -221,8 +215,8 @@ export class Primary {
   }
 
   /**
-   * Looks for a backup if the present one is silent, stopping, missing, on this host, a Job's, or
-   * crowded.
+   * Looks for a backup if the present one is silent, stopping, missing or crowded, or if another
+   * pod has a lower drawback.
    * @param isFinished this pod is about to close the queue, and needs no backup for that.
    * @returns the backup that the next term should have, or undefined if this term is right.
    */
@@ -303,44 +297,32 @@ export class Primary {
   #hasWaitedInVain(good: BackupStream | undefined, nowMs: number): boolean {
     const [witnesses, self] = [this.#witnesses, this.#term.primary];
     const isWaiting = good === undefined && !this.isAlone && witnesses.isStaying(self);
-    const isInVain = isWaiting && !witnesses.expectsSuccessorTo(self);
+    const isInVain = isWaiting && !witnesses.expectsSuccessor;
     this.#unreplacedSinceMs = isInVain ? (this.#unreplacedSinceMs ?? nowMs) : undefined;
     return nowMs - (this.#unreplacedSinceMs ?? nowMs) >= replacementWaitMs;
   }
 
   /** Begins to fill a pod that would be a better backup than the term's, if there is one. */
   #fillBetter(present: BackupStream, nowMs: number): BackupStream | undefined {
-    const wanted = this.move?.backup;
+    const { backup: wanted, switchesOver } = this.move ?? {};
+    // Another fill would keep the switchover from happening.
+    if (switchesOver === true && isSameMember(wanted, present.peer)) return undefined;
     const moved = wanted && this.#fillAnother(nowMs, (pod) => isSameMember(pod, wanted));
-    const drawback = this.#drawbackOf(present.peer);
-    if (moved !== undefined || drawback <= Number(!this.#witnesses.spansHosts)) return moved;
-    return this.#fillAnother(nowMs, (pod) => this.#drawbackOf(pod) < drawback);
-  }
-
-  /** The pod of a Job is the last choice, and a pod on this host the one before it. */
-  #drawbackOf(pod: Member): number {
     const witnesses = this.#witnesses;
-    const isNear = witnesses.hostOf(pod.nodeId) === witnesses.hostOf(this.#term.primary.nodeId);
-    return 2 * Number(witnesses.isOfJob(pod)) + Number(isNear);
+    const isBetter = (pod: Member): boolean =>
+      witnesses.drawbackOf(pod) < witnesses.drawbackOf(present.peer);
+    const [best] = witnesses.spares;
+    return moved ?? (best && isBetter(best) ? this.#fillAnother(nowMs, isBetter) : undefined);
   }
 
-  /** Of equal pods it prefers the one that started last, which will stay longest. */
-  #fillAnother(nowMs: number, isWanted?: (pod: DemandPod) => boolean): BackupStream | undefined {
+  #fillAnother(nowMs: number, isWanted?: (pod: Member) => boolean): BackupStream | undefined {
     for (const [nodeId, untilMs] of this.#cooldownsUntilMs) {
       if (untilMs <= nowMs) this.#cooldownsUntilMs.delete(nodeId);
     }
-    const self = this.#term.primary.nodeId;
-    const isFree = (pod: DemandPod): boolean =>
-      pod.nodeId !== self &&
+    const isFree = (pod: Member): boolean =>
       !this.#cooldownsUntilMs.has(pod.nodeId) &&
       !this.#streams.some(({ peer }) => isSameMember(peer, pod));
-    const [best] = [...this.#witnesses.pods]
-      .filter((pod) => pod.isEligible && pod.state === "running" && isFree(pod))
-      .filter((pod) => isWanted?.(pod) ?? true)
-      .sort(
-        (one, other) =>
-          this.#drawbackOf(one) - this.#drawbackOf(other) || other.startedAtMs - one.startedAtMs,
-      );
+    const best = this.#witnesses.spares.find((pod) => isFree(pod) && (isWanted?.(pod) ?? true));
     return best && this.#open(memberOf(best));
   }
 

@@ -33,13 +33,16 @@
  * - A former primary confirms changes at once. Its copy skips the records that they have replaced.
  * - A group of one restores in its first tick, because no partner waits for it.
  *
- * **The pod of a Job** is the last choice. As the backup it is replaced once another pod is filled,
- * and as the primary it changes places with a backup that is not a Job's.
+ * **Standbys and Jobs.** Two workers stand by (sidecar/terms/standbys.ts). One is filled if no
+ * producer can be the backup, or none on another host where the standby is. The pod of a Job is the
+ * last choice. As the backup, either is replaced once a better pod is filled. As the primary, it
+ * changes places with a backup of a lower tier (`tierOf`).
  *
  * **A stopping pod** waits only for something that can come. If no third pod runs or starts within
  * 3 s, a primary that stays asks for a term without its stopping backup. The last primary works off
- * its items, does the same, and closes the queue. A pod that is no longer needed *leaves*: it never
- * acts for a queue again, and reports that. So the authority can tell a clean end from a loss.
+ * its items, does the same, and closes the queue. A pod with an old replica waits while no member
+ * stays and another pod can come. A pod that is no longer needed *leaves*: it never acts for a
+ * queue again, and reports that. So the authority can tell a clean end from a loss.
  *
  * **Heartbeats.** A pod may have 50 Demands, most of them idle. So a queue without leases becomes
  * *quiescent*: its last heartbeat says so, and then the pings of the connection, which all Demands
@@ -132,7 +135,7 @@ export class QueuePod {
   readonly #replica: Replica;
   /** These confirmations wait for the disk. */
   readonly #confirmations = new UncommittedEffects<Outgoing>();
-  readonly #witnesses = new Witnesses();
+  readonly #witnesses: Witnesses;
   /** Only a group of one has it. */
   readonly #ownTerm: Term | undefined;
   readonly #spread: Spread | undefined;
@@ -153,6 +156,7 @@ export class QueuePod {
   constructor(components: QueuePodComponents, stored?: StoredReplica) {
     const { self } = components;
     this.#components = components;
+    this.#witnesses = new Witnesses(self.nodeId);
     this.#outbox = new PodOutbox(self.nodeId, (it, nowMs) => this.#receive(self, it, nowMs));
     this.#spread = components.spread && new Spread(components.spread);
     this.#log = stored && new ReplicaLog(self, stored);
@@ -176,9 +180,9 @@ export class QueuePod {
 
   /** Whether the Demand would lose nothing if this pod ended now. It changes only in a tick. */
   get canEnd(): boolean {
-    if (this.#isIdle) return true;
+    if (this.#isDispensable) return true;
     // The disk has the queue, and no pod is left that could take it over meanwhile.
-    const isLast = this.isStopping && !this.#witnesses.hasSuccessorTo(this.#components.self);
+    const isLast = this.isStopping && this.#witnesses.spares.length === 0;
     return isLast && this.#log !== undefined && this.#forwarder.pendingAdds === 0;
   }
 
@@ -195,7 +199,7 @@ export class QueuePod {
 
   /** Whether another eligible pod is starting, or is running and not stopping. */
   get hasSuccessor(): boolean {
-    return this.#witnesses.expectsSuccessorTo(this.#components.self);
+    return this.#witnesses.expectsSuccessor;
   }
 
   /** The unfinished items that neither a disk nor a pod which stays has. */
@@ -287,8 +291,8 @@ export class QueuePod {
     const term = this.#isUnknownToDisk ? undefined : this.#term;
     const hasDisk = this.#log !== undefined;
     const isFinal = this.#haveMembersEnded;
-    const replica = this.#replica.version;
-    return { term, replica, isCurrent, isFinal, isStopping, hasDisk, ...this.#farewell };
+    const { version: replica, isFilling } = this.#replica;
+    return { term, replica, isCurrent, isFilling, isFinal, isStopping, hasDisk, ...this.#farewell };
   }
 
   begin(nowMs: number): void {
@@ -420,6 +424,14 @@ export class QueuePod {
     return this.#phase.name === "forwarder" && isIdle;
   }
 
+  /** An old replica may be the last one, if the members of the term are stopping too. */
+  get #isDispensable(): boolean {
+    if (!this.#isIdle) return false;
+    if (this.#replica.version === undefined || this.#log !== undefined) return true;
+    const pair = [this.#term?.primary, this.#term?.backup];
+    return pair.some((it) => it && this.#witnesses.isStaying(it)) || !this.hasSuccessor;
+  }
+
   /** No term may name this pod yet, because its successor could not tell that it had the disk. */
   get #isUnknownToDisk(): boolean {
     return this.#log?.finishedWrite === 0;
@@ -449,7 +461,7 @@ export class QueuePod {
   #leaveIfDone(nowMs: number): void {
     if (this.#farewell !== undefined || this.#log !== undefined) return;
     const primary = this.#primary;
-    if (!this.#isIdle && !(primary?.isAlone === true && this.#isFinished(nowMs))) return;
+    if (!this.#isDispensable && !(primary?.isAlone === true && this.#isFinished(nowMs))) return;
     this.#farewell = { hasLeft: true, deadItems: primary?.queue.snapshot(nowMs).counts.dead ?? 0 };
     if (primary !== undefined) this.#outbox.turnAway(primary.open.channels, primary.open.calls);
     this.#phase = { name: "forwarder" };
@@ -523,7 +535,7 @@ export class QueuePod {
     }
     // The primary takes the silence for a refusal, and tries another pod.
     if (Replica.isNewFill(changes) && this.#declines(changes, nowMs)) return;
-    const hadReplica = this.#replica.version !== undefined;
+    const [hadReplica, wasFilling] = [this.#replica.version !== undefined, this.#replica.isFilling];
     const value = this.#replica.receive(changes, term, nowMs);
     if (value === undefined) return;
     const memory = this.#components.memory?.();
@@ -544,6 +556,8 @@ export class QueuePod {
       this.#phase = { name: "backup", heardAtMs: nowMs };
       this.#outbox.push({ type: "reportChanged" });
     } else if (hadReplica !== (this.#replica.version !== undefined)) {
+      this.#outbox.push({ type: "reportChanged" });
+    } else if (wasFilling !== this.#replica.isFilling) {
       this.#outbox.push({ type: "reportChanged" });
     }
   }
@@ -582,6 +596,8 @@ export class QueuePod {
       return;
     }
     if ("primary" in phase && before !== undefined) this.#stepDown(phase, before, nowMs);
+    // The items of an old replica are done, and a new queue must not begin with them.
+    if (term.queueId !== before?.queueId && term.finishedSince !== undefined) this.#replica.drop();
     const isSuccessor = this.#log?.succeeds(term) === true && !this.#replica.isLaterThan(term);
     if (isSameMember(term.primary, self)) {
       this.#takeOver(term, nowMs);
@@ -678,7 +694,7 @@ export class QueuePod {
   }
 
   #wantsSwitchover({ primary, backup = primary }: Term, nowMs: number): boolean {
-    const isLastChoice = this.#witnesses.isOfJob(primary) && !this.#witnesses.isOfJob(backup);
+    const isLastChoice = this.#witnesses.yieldsTo(backup);
     const move = this.#primary?.move;
     const spreads = move?.switchesOver === true && isSameMember(move.backup, backup);
     return isLastChoice || spreads || this.isStopping || this.#log?.isFailing(nowMs) === true;

@@ -75,6 +75,11 @@ export class Replica {
     return this.#snapshot?.version;
   }
 
+  /** Whether a stream has begun a replica that is not complete yet. */
+  get isFilling(): boolean {
+    return this.#stream !== undefined && this.#stream.items !== this.#snapshot?.items;
+  }
+
   /** The number of records, including those of a replica that is being filled. */
   get size(): number {
     const [complete, filling] = [this.#snapshot?.items, this.#stream?.items];

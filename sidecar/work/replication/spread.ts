@@ -6,13 +6,11 @@
  * minute, a primary moves its queue, or its backup, away from a pod that has more than its share.
  * Every pod knows the terms of all its Demands, so nobody has to coordinate that.
  *
- * Each Demand ranks the pods by a hash, and its queue only moves to a higher rank. So the moves
- * end, even if pods have different Demands and disagree on the shares.
- *
- * Source: D. Thaler, C. Ravishankar, "Using Name-Based Mappings to Increase Hit Rates", 1998
- * (rendezvous hashing).
+ * Each Demand ranks the pods by a rendezvous hash, and its queue only moves to a higher rank. So
+ * the moves end, even if pods have different Demands and disagree on the shares.
  */
-import type { DemandPod, Member, Term } from "../../terms/queue-term.ts";
+import { rendezvousRank } from "../../../runtime/pure/rendezvous.ts";
+import { type DemandPod, type Member, type Term, tierOf } from "../../terms/queue-term.ts";
 import type { TermNotice } from "../../terms/term-authority.ts";
 import { memberOf } from "../../terms/term-messages.ts";
 
@@ -53,7 +51,7 @@ export class Spread {
 
   /** A failover begins the wait again, so that a flaky pod does not get the queue back at once. */
   noticed({ term, pods }: TermNotice, nowMs: number): void {
-    this.#pods = pods.filter((it) => it.isEligible && it.state === "running" && !it.isOfJob);
+    this.#pods = pods.filter((it) => it.isEligible && it.state === "running" && tierOf(it) === 0);
     const key = this.#pods
       .map((it) => `${it.nodeId}/${it.incarnation}`)
       .sort()
@@ -69,9 +67,11 @@ export class Spread {
     const self = this.#pods.find(({ nodeId }) => nodeId === primary.nodeId);
     if (this.#calmAtMs !== Infinity || self === undefined || backup === undefined) return undefined;
     const isPrimaryCrowded = this.#isCrowded("primary", primary);
-    const isBackupCrowded = this.#isCrowded("backup", backup);
+    // A standby is the backup only because no producer would be as good.
+    const isProducer = this.#pods.some(({ nodeId }) => nodeId === backup.nodeId);
+    const isBackupCrowded = isProducer && this.#isCrowded("backup", backup);
     if (!isPrimaryCrowded && !isBackupCrowded) return undefined;
-    const rankOf = ({ nodeId }: Member): number => hash(`${nodeId}/${this.#components.demand}`);
+    const rankOf = ({ nodeId }: Member): number => rendezvousRank(nodeId, this.#components.demand);
     const apart = this.#pods.filter(({ host }) => host !== self.host);
     const others = apart.length > 0 ? apart : this.#pods.filter((it) => it !== self);
     const [best] = others.toSorted((one, other) => rankOf(other) - rankOf(one));
@@ -87,15 +87,4 @@ export class Spread {
     const all = nodeIds.filter((it) => this.#pods.some((pod) => pod.nodeId === it)).length;
     return own > Math.ceil(all / this.#pods.length) + 1;
   }
-}
-
-/** FNV-1a with the finalizer of MurmurHash3, because names often differ only in the last digit. */
-function hash(text: string): number {
-  let mixed = 0x811c9dc5;
-  for (let at = 0; at < text.length; at += 1) {
-    mixed = Math.imul(mixed ^ text.charCodeAt(at), 0x01000193);
-  }
-  mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);
-  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
-  return (mixed ^ (mixed >>> 16)) >>> 0;
 }

@@ -1,6 +1,12 @@
 /** Decides when a silent partner is given up. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import { type DemandPod, hasEnded, type Member } from "../../terms/queue-term.ts";
+import {
+  type DemandPod,
+  drawbackOf,
+  hasEnded,
+  type Member,
+  tierOf,
+} from "../../terms/queue-term.ts";
 
 /** How long a pod bears its partner's silence if it hears a third pod, and if it does not. */
 export interface Patience {
@@ -22,26 +28,43 @@ const inFlightMs = 1_000;
 
 /** The pods of the Demand as the authority lists them, and whether this pod hears any of them. */
 export class Witnesses {
+  readonly #self: NodeId;
   #pods = new Map<NodeId, DemandPod>();
+  #spares: readonly DemandPod[] = [];
   #living = 0;
-  #spansHosts = false;
   #isPodStarting = false;
   #heardAtMs = -Infinity;
+
+  constructor(self: NodeId) {
+    this.#self = self;
+  }
 
   get pods(): Iterable<DemandPod> {
     return this.#pods.values();
   }
 
-  /** Whether the eligible pods are on more than one host. */
-  get spansHosts(): boolean {
-    return this.#spansHosts;
+  /**
+   * The other eligible pods that run and are not stopping. The best backup for this pod comes
+   * first, and of equal ones the one that started last, because it will stay longest.
+   */
+  get spares(): readonly DemandPod[] {
+    return this.#spares;
+  }
+
+  /** Whether there is a spare, or a pod is starting. */
+  get expectsSuccessor(): boolean {
+    return this.#isPodStarting || this.#spares.length > 0;
   }
 
   setPods(pods: readonly DemandPod[], isPodStarting = false): void {
     this.#isPodStarting = isPodStarting;
-    const eligible = pods.filter(({ isEligible, state }) => isEligible && state === "running");
-    this.#spansHosts = new Set(eligible.map(({ host }) => host)).size > 1;
     this.#pods = new Map(pods.map((it) => [it.nodeId, it]));
+    this.#spares = pods
+      .filter((it) => it.nodeId !== this.#self && it.isEligible && it.state === "running")
+      .sort(
+        (one, other) =>
+          this.drawbackOf(one) - this.drawbackOf(other) || other.startedAtMs - one.startedAtMs,
+      );
     this.#living = pods.filter(({ state }) => state !== "ended").length;
   }
 
@@ -65,28 +88,20 @@ export class Witnesses {
     return this.#pods.has(nodeId);
   }
 
-  /** Whether another eligible pod is running, and not stopping. */
-  hasSuccessorTo({ nodeId }: Member): boolean {
-    return [...this.pods].some(
-      (it) => it.nodeId !== nodeId && it.isEligible && it.state === "running",
-    );
+  /** How poor a backup the member would be for this pod. */
+  drawbackOf({ nodeId }: Member): number {
+    const [pod, self] = [this.#pods.get(nodeId), this.#pods.get(this.#self)];
+    return pod && self ? drawbackOf(pod, self) : 0;
   }
 
-  /** Whether there is such a pod, or one is starting. */
-  expectsSuccessorTo(member: Member): boolean {
-    return this.#isPodStarting || this.hasSuccessorTo(member);
-  }
-
-  isOfJob({ nodeId }: Member): boolean {
-    return this.#pods.get(nodeId)?.isOfJob === true;
+  /** Whether this pod should leave the queue to that one, as a standby does to a producer. */
+  yieldsTo({ nodeId }: Member): boolean {
+    const [pod, self] = [this.#pods.get(nodeId), this.#pods.get(this.#self)];
+    return pod !== undefined && self !== undefined && tierOf(pod) < tierOf(self);
   }
 
   hasEnded(member: Member): boolean {
     return hasEnded(member, this.#pods.get(member.nodeId));
-  }
-
-  hostOf(nodeId: NodeId): string | undefined {
-    return this.#pods.get(nodeId)?.host;
   }
 
   /** Whether it is time to ask for a term without this partner. */

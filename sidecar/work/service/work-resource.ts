@@ -12,6 +12,8 @@ export interface WorkResource<Settings> {
   readonly name: string;
   /** `metadata.uid`. Only set in a cluster. */
   readonly uid?: string;
+  /** A Demand that does not select this pod, which only stands by for its queue. */
+  readonly isStandby?: boolean;
   readonly contract: ContractSource;
   readonly settings: Settings;
 }

@@ -110,6 +110,7 @@ interface Selected {
   readonly demand?: true;
   readonly capability?: true;
   readonly tiers?: readonly DesiredTier[];
+  readonly isHeld?: true;
 }
 
 function assign({ plane, host }: Operator, pod: TestPod, selected: Selected): void {
@@ -118,6 +119,7 @@ function assign({ plane, host }: Operator, pod: TestPod, selected: Selected): vo
     demands: selected.demand === true ? [echoDemand()] : [],
     capabilities: selected.capability === true ? [echoCapability()] : [],
     tiers: selected.tiers ?? [],
+    isHeld: selected.isHeld ?? false,
   });
 }
 
@@ -156,6 +158,26 @@ describe("sidecars of a real operator", () => {
     );
     expect(state.acknowledged?.get("demand-uid")?.applied).toBe(Applied.ACTIVE);
     expect(state.report?.demands[0]?.connectedProviders).toEqual([provider.nodeId]);
+  });
+
+  it("keep a new pod unready while it is held, but not once it was ready or has restarted", async () => {
+    const operator = await startOperator();
+    const isReady = async ({ sidecar }: ControlledPod): Promise<boolean> => {
+      const url = `http://127.0.0.1:${String(sidecar.addresses.admin?.port)}/readyz?configured`;
+      return (await fetch(url)).ok;
+    };
+    const [released, restarted] = [testPod("released"), testPod("restarted")];
+    const first = await startPod(operator, { demand: true, isHeld: true }, released);
+    const second = await startPod(operator, { demand: true, isHeld: true }, restarted);
+    expect([await isReady(first), await isReady(second)]).toEqual([false, false]);
+    assign(operator, released, { demand: true });
+    await eventually(() => isReady(first));
+    assign(operator, released, { demand: true, capability: true, isHeld: true });
+    await eventually(() => operator.plane.sidecar(first.nodeId)?.acknowledged?.size === 2);
+    await second.stop();
+    await (await second.start({ podIps: [operator.host] })).ready();
+    expect([await isReady(first), await isReady(second)]).toEqual([true, true]);
+    await eventually(() => operator.plane.sidecar(second.nodeId)?.report?.isReleased);
   });
 
   it("reach the operator and each other over IPv6", async () => {

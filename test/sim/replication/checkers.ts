@@ -55,6 +55,10 @@ export class Promises {
   readonly #calls = new Set<Call>();
   readonly #awaited = new Map<Caller, Set<string>>();
   readonly #running = new Map<string, Job>();
+  /** The queue that has sent each ticket's result. */
+  readonly #resultQueueIds = new Map<string, number | undefined>();
+  /** The tickets that this queue has granted after it had sent their results. */
+  readonly #lateGrants = new Set<string>();
   /** Nothing is promised about the jobs below this number, because their queue was lost. */
   #firstJob = 0;
 
@@ -94,6 +98,7 @@ export class Promises {
 
   queueLost(): void {
     this.#firstJob = this.jobs.length;
+    this.#lateGrants.clear();
   }
 
   addBegan(job: Job, caller: Caller): Call {
@@ -137,6 +142,10 @@ export class Promises {
 
   runBegan(job: Job, { ticket, lease, attempt }: PulledItem): void {
     this.counts.runs += 1;
+    // This also holds for the jobs of a lost queue, once the next one has done them.
+    if (this.#lateGrants.has(ticket)) {
+      throw new Violation("grant-after-result", `job ${String(job.number)} runs after its result`);
+    }
     this.#expectTicket(job, ticket);
     this.#expect(attempt >= job.minAttempt, "attempts", job, `runs as attempt ${String(attempt)}`);
     for (const other of this.#running.values()) {
@@ -170,6 +179,21 @@ export class Promises {
   settled(job: Job, { attempt }: PulledItem, how: "complete" | "fail" | "refused"): void {
     this.#expect(how !== "refused" || this.mayInterrupt, "work-goes-on", job, "lost its result");
     if (how !== "refused") job.minAttempt = how === "fail" ? attempt + 1 : Infinity;
+  }
+
+  /** The worker's pod has ended while it ran this item, so its lease runs out. */
+  runAbandoned(lease: string): void {
+    this.#running.delete(lease);
+    this.mayCountLapses = true;
+  }
+
+  resultSent(ticket: string, queueId: number | undefined): void {
+    this.#resultQueueIds.set(ticket, queueId);
+  }
+
+  /** A deposed primary that was frozen may still send such a grant, but no worker may take it. */
+  grantSent(ticket: string, queueId: number | undefined): void {
+    if (this.#resultQueueIds.get(ticket) === (queueId ?? 0)) this.#lateGrants.add(ticket);
   }
 
   /** A worker has received a grant. A stalled connection bunches them, so their sending counts. */

@@ -24,7 +24,14 @@ export interface Dependencies {
   readonly isCrowded: boolean;
   /** The size of a slice at a change of role, and the time from one to the next. */
   readonly slice: { readonly records: number | undefined; readonly ms: number };
+  /** With `on`, workers' sidecars stand by, stop and die. With `edited`, settings change too. */
+  readonly standbys: "none" | "on" | "edited";
+  /** How long one record of a fill takes to arrive. */
+  readonly recordMs: number;
 }
+
+/** No message of a fill takes longer, or the primary would take the pod for dead. */
+export const maxFillMessageMs = 2_000;
 
 export const demandName = "mails";
 

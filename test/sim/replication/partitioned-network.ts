@@ -94,15 +94,20 @@ export class CutNetwork {
     return this.#cuts.some(({ cut, untilMs }) => this.#world.nowMs < untilMs && cut(from, to));
   }
 
-  /** Drops the message and dials if there is no connection. */
-  send(from: SimProcess, to: string, deliver: (receiver: SimProcess) => void): void {
+  /**
+   * Drops the message and dials if there is no connection.
+   * @param transferMs for how long it occupies the connection.
+   */
+  send(from: SimProcess, to: string, deliver: (to: SimProcess) => void, transferMs = 0): void {
     const pipe = this.#pipes.get(`${from.id} ${to}`);
     if (pipe === undefined) {
       this.dial(from, to);
       return;
     }
     const step = (): void => deliver(pipe.to);
-    pipe.steps.push({ atMs: this.#world.nowMs + this.delayMs(), step });
+    const freeAtMs = transferMs > 0 ? (pipe.steps.at(-1)?.atMs ?? 0) : 0;
+    const atMs = Math.max(this.#world.nowMs, freeAtMs) + transferMs + this.delayMs();
+    pipe.steps.push({ atMs, step });
     if (pipe.steps.length === 1) this.#carry(pipe);
   }
 

@@ -1,6 +1,7 @@
 /** A Demand whose pods are scaled in and out, down to none, replaced one by one, or run as Jobs. */
 import type { TermDecision } from "../../../sidecar/terms/queue-term.ts";
 import { Violation } from "../work/observed.ts";
+import { maxFillMessageMs } from "./dependencies.ts";
 import { SimDemand } from "./sim-demand.ts";
 import type { SimPod } from "./sim-pod.ts";
 
@@ -24,6 +25,10 @@ export class ScaledDemand extends SimDemand {
     super.onTerm(decision);
     const { primary } = decision.term;
     if (this.staying().some(({ id }) => id === primary.nodeId)) this.mayEnd = false;
+  }
+
+  protected override onWorkersChanged(): void {
+    this.#changedAtMs = Math.max(this.#changedAtMs, this.dependencies.world.nowMs + 1_500);
   }
 
   #step(): void {
@@ -77,7 +82,8 @@ export class ScaledDemand extends SimDemand {
     const programMs = random.pick([0, 0, 200, 4_000]);
     this.#changedAtMs = Math.max(this.#changedAtMs, world.nowMs + programMs);
     this.stop(pod, programMs, graceMs);
-    this.mayEnd ||= this.staying().length + this.#pending === 0;
+    const hasStandbys = this.dependencies.standbys === "on";
+    this.mayEnd ||= this.staying().length + this.#pending === 0 && !hasStandbys;
   }
 
   /** A Job adds items for a while, and ends when it has all their outcomes. */
@@ -102,15 +108,20 @@ export class ScaledDemand extends SimDemand {
     const stopping = [...this.pods.values()].filter((it) => it.isAlive && it.isStopping);
     const hasWork = stopping.some(({ engine }) => (engine.queue?.openItems ?? 0) > 0);
     if (this.#pending > 0 || hasWork) this.#changedAtMs = Math.max(this.#changedAtMs, world.nowMs);
-    if (world.nowMs < this.#changedAtMs + settleMs) return;
+    const copiesMs = this.dependencies.recordMs > 0 ? 3 * maxFillMessageMs : 0;
+    if (world.nowMs < this.#changedAtMs + settleMs + copiesMs) return;
     const [slow] = stopping;
     if (slow !== undefined) throw new Violation("slow-stop", `${slow.id} waits for nothing`);
+    const primary = this.pods.get(this.term?.primary.nodeId ?? "");
+    if (primary?.worker !== undefined && this.#replicas().length > 0) {
+      throw new Violation("standby-is-last", `the standby ${primary.id} has the queue needlessly`);
+    }
     // Non-members come last, so no pod of a Job may stand before another pod.
     const order = [this.term?.backup?.nodeId, this.term?.primary.nodeId];
     const ranked = staying.toSorted(
       (one, other) => order.indexOf(other.id) - order.indexOf(one.id),
     );
-    const job = ranked.slice(0, 2).findIndex((it) => it.isOfJob);
+    const job = ranked.slice(0, 2).findIndex((it) => it.isOfJob && order.includes(it.id));
     if (job >= 0 && ranked.slice(job).some((it) => !it.isOfJob)) {
       throw new Violation("job-is-last", `the Job ${ranked[job]?.id} has the queue needlessly`);
     }

@@ -11,7 +11,7 @@ import { DedicatedDemand } from "./dedicated-demand.ts";
 import { Promises } from "./checkers.ts";
 import { ScaledDemand } from "./scaled-demand.ts";
 import { SimDemand, type Weather } from "./sim-demand.ts";
-import { periodMs, type Dependencies } from "./dependencies.ts";
+import { maxFillMessageMs, periodMs, type Dependencies } from "./dependencies.ts";
 
 type Demand = Pick<SimDemand, "staying"> & Pick<DedicatedDemand | SimDemand, "counts">;
 
@@ -30,6 +30,7 @@ const weathers = ["rollouts", "one", "many", "one", "many"] as const;
 /**
  * Runs one seed in which the producers keep the queue. In every fourth they are scaled and run as
  * Jobs. One fault can then lose the queue or stop it for long, so they have many faults or none.
+ * In about every third, the workers stand by.
  */
 export function runReplicationSimulation(seed: number): SimResult<Facts<SimDemand>> {
   if (seed % 4 !== 3) return run(seed, SimDemand);
@@ -57,7 +58,11 @@ function run<Of extends Demand>(
     ...(random.chance(0.5) && { rateLimit: { demand: { perSecond: 1.8, burst: 3 } } }),
   });
   const promises = new Promises(world, options);
-  promises.maxWaitMs = maxWaitsMs[weather];
+  const isDedicated = Object.is(Pods, DedicatedDemand);
+  const hasStandbys = !isDedicated && (seed % 3 === 0 || seed % 24 === 5);
+  const recordMs = hasStandbys && seed % 9 !== 0 ? 15 : 0;
+  // The responses to a pod's adds wait behind the records that it is sent.
+  promises.maxWaitMs = maxWaitsMs[weather] + (recordMs > 0 ? maxFillMessageMs : 0);
   promises.mayInterrupt = weather !== "rollouts";
   promises.mayCountLapses = weather === "many";
   const dependencies: Dependencies = {
@@ -69,6 +74,8 @@ function run<Of extends Demand>(
     watchesLate: seed % 10 === 6,
     isCrowded: seed % 6 === 5,
     slice: sliceOf(seed, weather),
+    standbys: hasStandbys ? random.pick(["on", "on", "edited"] as const) : "none",
+    recordMs,
   };
   const demand = new Pods(dependencies, weather, busyUntilMs);
   // With long gaps between adds, faults meet a queue that is quiescent.

@@ -19,17 +19,23 @@ export type Weather = "rollouts" | "one" | "many";
 /** No primary notices a silent backup this soon. */
 const beforeStallMs = 500;
 
+/** A stopping worker finishes its short jobs in this time, and abandons the long ones. */
+const workerProgramMs = 1_500;
+
 const reportMs = 1_000;
 /** The API server declares the pods of a lost node ended after this time. */
 const lostNodeMs = 70_000;
 
 export class SimDemand {
-  readonly counts = { stops: 0, faults: 0, moves: 0, losses: 0, cleanEnds: 0, jobPods: 0 };
+  readonly counts = {
+    ...{ stops: 0, faults: 0, moves: 0, losses: 0, cleanEnds: 0, jobPods: 0 },
+    ...{ workerEnds: 0, standbyPrimaries: 0 },
+  };
   protected readonly dependencies: Dependencies;
   protected readonly weather: Weather;
   protected readonly busyUntilMs: number;
   protected readonly operator: SimOperator;
-  readonly #workers: readonly SimWorker[];
+  readonly #workers: SimWorker[];
   protected readonly pods = new Map<string, SimPod>();
   /** The pods that ended although they were still needed, because their grace period was over. */
   readonly #forced = new Set<string>();
@@ -47,17 +53,56 @@ export class SimDemand {
     this.weather = weather;
     this.busyUntilMs = busyUntilMs;
     const { network, random, world } = dependencies;
-    this.#workers = ["w1", "w2", "w3"].map((id) => new SimWorker(id, dependencies));
+    const hasStandbys = dependencies.standbys !== "none";
+    const workerIds = hasStandbys ? [] : ["w1", "w2", "w3"];
+    this.#workers = workerIds.map((id) => new SimWorker(id, dependencies));
     for (const worker of this.#workers) network.add(worker);
     this.operator = new SimOperator(dependencies, this.#workers, (it) => this.onTerm(it));
-    for (let count = random.integer(2, 6); count > 0; count--) this.start();
+    // A single producer is redundant only as long as standbys are on.
+    const fewest = dependencies.standbys === "on" ? 1 : 2;
+    const producers = random.integer(fewest, hasStandbys ? 3 : 6);
+    for (let count = producers; count > 0; count--) this.start();
+    if (hasStandbys) {
+      for (let count = random.integer(2, 4); count > 0; count--) this.start({ isWorker: true });
+      world.after(random.integer(5_000, 30_000), () => this.#changeWorkers());
+    }
     world.after(5_000, () => this.drive());
     if (weather !== "rollouts") this.#planFault(10_000);
   }
 
-  /** The pods that are neither stopping nor dead. */
+  /** The producers that are neither stopping nor dead. */
   staying(): SimPod[] {
-    return [...this.pods.values()].filter((it) => it.isAlive && !it.isStopping);
+    return [...this.pods.values()].filter((it) => it.isAlive && !it.isStopping && !it.worker);
+  }
+
+  /** The same for the pods of workers. Only a run with standbys has any. */
+  protected stayingWorkers(): SimPod[] {
+    return [...this.pods.values()].filter((it) => it.isAlive && !it.isStopping && it.worker);
+  }
+
+  /** Called when a pod starts or stops, or a setting changes. */
+  protected onWorkersChanged(): void {}
+
+  /** Replaces one worker or all, edits the Capability, or turns standbys off or on. */
+  #changeWorkers(): void {
+    const { random, standbys, world } = this.dependencies;
+    if (world.nowMs >= this.busyUntilMs) return;
+    world.after(random.integer(3_000, 30_000), () => this.#changeWorkers());
+    const workers = this.stayingWorkers();
+    if (this.operator.isAway || workers.length === 0) return;
+    const edits = standbys === "edited" ? ["deselect", "toggle"] : [];
+    const change = random.pick(["one", "all", ...edits]);
+    world.note(() => `the workers change: ${change}`);
+    if (change === "toggle") this.operator.hasStandbys = !this.operator.hasStandbys;
+    else {
+      for (const pod of change === "all" ? workers : [random.pick(workers)]) {
+        if (pod.isSelectedWorker) this.start({ isWorker: true });
+        if (change === "deselect") pod.isSelectedWorker = false;
+        else this.stop(pod, workerProgramMs);
+      }
+    }
+    this.operator.edited();
+    this.onWorkersChanged();
   }
 
   /** Begins the planned changes of the pods. */
@@ -69,6 +114,7 @@ export class SimDemand {
     nodeId = `p${String(this.pods.size + 1)}`,
     incarnation = 1,
     isOfJob = false,
+    isWorker = false,
   } = {}): SimPod {
     const operator = this.operator;
     const listener = {
@@ -76,8 +122,11 @@ export class SimDemand {
       reportChanged: operator.report.bind(operator),
       canEnd: (from: SimPod) => this.#end(from, 500),
     };
-    const pod = new SimPod({ nodeId, incarnation }, this.dependencies, listener, { isOfJob });
-    this.dependencies.world.note(() => `${nodeId} starts${isOfJob ? " as a Job" : ""}`);
+    const worker = isWorker ? this.#startWorker() : undefined;
+    const self = { nodeId, incarnation };
+    const pod = new SimPod(self, this.dependencies, listener, { isOfJob, worker });
+    const role = isOfJob ? " as a Job" : worker ? ` with the worker ${worker.id}` : "";
+    this.dependencies.world.note(() => `${nodeId} starts${role}`);
     pod.hurtUntilMs = this.#allHurtUntilMs;
     this.pods.set(nodeId, pod);
     this.dependencies.network.add(pod);
@@ -85,12 +134,25 @@ export class SimDemand {
     return pod;
   }
 
+  #startWorker(): SimWorker {
+    const worker = new SimWorker(`w${String(this.#workers.length + 1)}`, this.dependencies);
+    this.#workers.push(worker);
+    this.dependencies.network.add(worker);
+    return worker;
+  }
+
   #end(pod: SimPod, knownAfterMs: number): void {
     if (!pod.isAlive) return;
     const { network, world } = this.dependencies;
     world.note(() => `${pod.id} ends`);
     pod.isAlive = false;
-    network.reset(pod, knownAfterMs === lostNodeMs ? network.timeoutMs : () => network.delayMs());
+    const afterMs = knownAfterMs === lostNodeMs ? network.timeoutMs : () => network.delayMs();
+    network.reset(pod, afterMs);
+    if (pod.worker !== undefined) {
+      this.counts.workerEnds += 1;
+      pod.worker.end();
+      network.reset(pod.worker, afterMs);
+    }
     world.after(knownAfterMs, () => this.operator.list(pod, "ended"));
   }
 
@@ -101,6 +163,7 @@ export class SimDemand {
     // The API server does not know that a Job is about to end.
     if (!pod.isOfJob) this.operator.list(pod, "stopping");
     pod.stop(programMs);
+    pod.worker?.drain();
     world.after(graceMs, () => {
       if (pod.isAlive) this.#forced.add(pod.id);
       this.#end(pod, 500);
@@ -125,11 +188,18 @@ export class SimDemand {
   protected onTerm(decision: TermDecision): void {
     const { term, cause } = decision;
     const { number, primary, backup } = term;
+    if (cause === "standbys") {
+      this.dependencies.world.note(() => `standbys: ${term.standbys?.join(", ") ?? "none"}`);
+      return;
+    }
     const members = `${primary.nodeId}, ${backup?.nodeId ?? "alone"}`;
     this.dependencies.world.note(() => `term ${String(number)} (${cause}): ${members}`);
     const before = this.term;
     this.term = term;
-    if (before !== undefined && term.primarySince !== before.primarySince) this.counts.moves += 1;
+    if (before !== undefined && term.primarySince !== before.primarySince) {
+      this.counts.moves += 1;
+      if (this.pods.get(primary.nodeId)?.worker !== undefined) this.counts.standbyPrimaries += 1;
+    }
     if (before !== undefined && (term.queueId !== before.queueId || term.isClosed === true)) {
       this.#checkReport(before, decision);
       if (before.isClosed !== true) this.#checkEnd(before, decision);
@@ -205,7 +275,8 @@ export class SimDemand {
     if (world.nowMs >= this.busyUntilMs || this.term === undefined) return;
     const { primary, backup = primary } = this.term;
     const staying = this.staying();
-    const any = staying.length === 0 ? primary : random.pick(staying).self;
+    const all = [...staying, ...this.stayingWorkers()];
+    const any = all.length === 0 ? primary : random.pick(all).self;
     const id = random.pick([primary, primary, backup, any]).nodeId;
     const pod = this.pods.get(id);
     if (pod === undefined) return;
@@ -246,6 +317,7 @@ export class SimDemand {
     const { network, random, world } = this.dependencies;
     const { id } = pod;
     const worker = random.pick(this.#workers).id;
+    const [isWorker, incarnation] = [pod.worker !== undefined, pod.self.incarnation + 1];
     const apart = (side: readonly string[], reachesOperator: boolean): Cut => {
       return (from, to) =>
         side.includes(from) !== side.includes(to) &&
@@ -267,13 +339,9 @@ export class SimDemand {
       this.#hurtAll(world.nowMs + forMs + maxBackoffMs);
     };
     return [
-      ["kill", () => lose(1_000, () => this.start())],
-      [
-        "restart",
-        () =>
-          lose(lostNodeMs, () => this.start({ nodeId: id, incarnation: pod.self.incarnation + 1 })),
-      ],
-      ["lost node", () => lose(lostNodeMs, () => this.start())],
+      ["kill", () => lose(1_000, () => this.start({ isWorker }))],
+      ["restart", () => lose(lostNodeMs, () => this.start({ nodeId: id, incarnation, isWorker }))],
+      ["lost node", () => lose(lostNodeMs, () => this.start({ isWorker }))],
       ["freeze", freeze],
       ["operator away", leave],
       ["reset connections", () => network.reset(pod, () => network.delayMs())],

@@ -10,7 +10,7 @@ import {
 import { noticeFor, TermAuthority } from "../../../sidecar/terms/term-authority.ts";
 import type { SimPod } from "./sim-pod.ts";
 import type { SimWorker } from "./sim-worker.ts";
-import type { Dependencies } from "./dependencies.ts";
+import { demandName, type Dependencies } from "./dependencies.ts";
 
 export const operatorId = "operator";
 
@@ -32,6 +32,8 @@ interface Listed {
 export class SimOperator {
   hasDisks = false;
   hasLostStatus = false;
+  /** `spec.queue.standbys`. */
+  hasStandbys = true;
   readonly #dependencies: Dependencies;
   readonly #workers: readonly SimWorker[];
   readonly #onTerm: (decision: TermDecision) => void;
@@ -59,6 +61,7 @@ export class SimOperator {
         const pod = this.#pods.get(id)?.pod;
         if (pod?.engine.waitsForTerm(dependencies.world.nowMs) !== false) this.#backAtMs.delete(id);
       }
+      if (dependencies.standbys !== "none") this.#setPods();
       for (const { pod, isReportDue } of this.#pods.values()) if (isReportDue) this.report(pod);
       this.#decide();
       this.#tell();
@@ -115,6 +118,7 @@ export class SimOperator {
     this.hasLostStatus = true;
     this.#authority = new TermAuthority(this.#awayUntilMs + patienceMs);
     this.#setPods();
+    if (this.#dependencies.standbys !== "none") this.#told.clear();
     for (const it of this.#pods.values())
       Object.assign(it, { report: undefined, isReportDue: true });
   }
@@ -126,10 +130,12 @@ export class SimOperator {
     const report = pod.engine.report();
     const receive = (): void => {
       listed.isReportDue ||= this.isAway;
-      if (this.isAway || this.#pods.get(pod.id) !== listed) return;
+      if (this.isAway || this.#pods.get(pod.id) !== listed || !this.#hasDemand(pod)) return;
       // The notice says which pods have reported, and which are stopping or have left.
       const { isStopping, hasLeft } = listed.report ?? {};
       if (isStopping !== report.isStopping || hasLeft !== report.hasLeft) this.#told.clear();
+      // A retiring standby is listed as stopping, unless it is being filled.
+      if (pod.worker !== undefined) this.#told.clear();
       listed.report = report;
       this.#authority.heard(pod.self, { report, request });
       this.#decide();
@@ -138,11 +144,31 @@ export class SimOperator {
     listed.isReportDue = pod.isFrozen || !this.#carry(pod.id, operatorId, receive);
   }
 
+  /** A Capability or the Demand was edited. */
+  edited(): void {
+    this.#setPods();
+    this.#told.clear();
+  }
+
+  #hasDemand({ id, worker }: SimPod): boolean {
+    return worker === undefined || this.#authority.term?.standbys?.includes(id) === true;
+  }
+
   #setPods(): void {
-    const pods = [...this.#pods.values()].map(({ entry }) => entry);
+    const { network } = this.#dependencies;
+    const listed = [...this.#pods.values()];
+    const pods = listed.flatMap(({ pod, entry }) => (pod.worker === undefined ? [entry] : []));
+    const workers = listed
+      .filter(({ pod }) => pod.worker !== undefined)
+      .map(({ pod, entry }) => ({
+        ...entry,
+        isEligible: this.hasStandbys && pod.isSelectedWorker,
+        isConnected: pod.isAlive && !pod.isFrozen && !network.isCut(pod.id, operatorId),
+      }));
     this.#authority.setPods(pods, [], {
       isPodPending: this.#isPodPending,
       hasDisks: this.hasDisks,
+      workers: { demand: demandName, pods: workers },
     });
   }
 
@@ -158,15 +184,24 @@ export class SimOperator {
   #tell(): void {
     if (this.#told.size === this.#pods.size + this.#workers.length) return;
     const notice = this.#authority.notice();
-    if (notice === undefined) return;
     for (const { pod } of this.#pods.values()) {
       if (this.#told.has(pod) || !pod.isAlive) continue;
+      if (!this.#hasDemand(pod)) {
+        const remove = (): void => pod.run(() => pod.configure(false));
+        if (this.#carry(operatorId, pod.id, remove)) this.#told.add(pod);
+        continue;
+      }
+      if (notice === undefined) continue;
       const input = { type: "authority", ...noticeFor(pod.id, notice) } as const;
-      const tell = (): void => pod.run(() => pod.handle(input));
+      const tell = (): void =>
+        pod.run(() => {
+          pod.configure(true);
+          pod.handle(input);
+        });
       if (this.#carry(operatorId, pod.id, tell)) this.#told.add(pod);
     }
     for (const worker of this.#workers) {
-      if (this.#told.has(worker)) continue;
+      if (this.#told.has(worker) || notice === undefined) continue;
       if (this.#carry(operatorId, worker.id, () => worker.learn(notice.term)))
         this.#told.add(worker);
     }

@@ -4,8 +4,11 @@ import {
   type ToProvider,
   ToProviderSchema,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { Member, TermRequest } from "../../../sidecar/terms/queue-term.ts";
+import { removedRetentionMs } from "../../../sidecar/terms/term-authority.ts";
 import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
+import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
 import { Tickets } from "../../../sidecar/work/core/ticket.ts";
 import {
   QueuePod,
@@ -20,10 +23,12 @@ import {
   contract,
   demandName,
   firstTimeNumber,
+  maxFillMessageMs,
   periodMs,
   type Dependencies,
 } from "./dependencies.ts";
 import type { SimDisk } from "./sim-disk.ts";
+import type { SimWorker } from "./sim-worker.ts";
 import { Ticker } from "./ticker.ts";
 
 /** The worker's end of a channel. */
@@ -62,6 +67,10 @@ export class SimPod extends SimProcess {
   readonly engine: QueuePod;
   readonly isEligible: boolean;
   readonly isOfJob: boolean;
+  /** Present if the pod is a worker's. Both end together. */
+  readonly worker: SimWorker | undefined;
+  /** Whether a Capability selects this worker's pod. */
+  isSelectedWorker = true;
   /** False once its program only waits for outcomes. */
   isAdding = true;
   isStopping = false;
@@ -74,7 +83,11 @@ export class SimPod extends SimProcess {
   readonly #ticker: Ticker<QueuePodInput, QueuePodEffect>;
   readonly #calls = new Map<number, Call>();
   readonly #channels = new Map<number, { readonly worker: ChannelEnd; readonly id: number }>();
+  readonly #options: DemandOptions;
   #lastNumber = 0;
+  #hasDemand = true;
+  /** The stream with which this pod fills another, by the id of that pod. */
+  readonly #fills = new Map<string, number>();
 
   constructor(
     self: Member,
@@ -84,7 +97,10 @@ export class SimPod extends SimProcess {
       isEligible = true,
       isOfJob = false,
       disk,
-    }: { isEligible?: boolean; isOfJob?: boolean; disk?: SimDisk | undefined } = {},
+      worker,
+    }: Partial<Pick<SimPod, "isEligible" | "isOfJob" | "worker">> & {
+      disk?: SimDisk | undefined;
+    } = {},
   ) {
     super(self.nodeId, dependencies.world);
     this.self = self;
@@ -92,9 +108,11 @@ export class SimPod extends SimProcess {
     this.#listener = listener;
     this.isEligible = isEligible;
     this.isOfJob = isOfJob;
+    this.worker = worker;
     this.#disk = disk;
     const { calendar, schedules } = skewedSchedule(dependencies);
     const options = { ...dependencies.options, schedules };
+    this.#options = options;
     const tickets = new Tickets(self, new Uint8Array(16)).of(demandName);
     const random = dependencies.random.fork();
     const createQueue = (queueId: number): DemandQueue =>
@@ -137,6 +155,16 @@ export class SimPod extends SimProcess {
       this.proposed = { term: kind.value.proposedIn, atMs: this.world.nowMs };
     }
     this.#ticker.handle(input);
+  }
+
+  /** The operator gives a worker the Demand, or takes it away. */
+  configure(hasDemand: boolean): void {
+    if (hasDemand === this.#hasDemand) return;
+    this.#hasDemand = hasDemand;
+    const untilMs = this.world.nowMs + removedRetentionMs;
+    const options = this.#options;
+    this.handle(hasDemand ? { type: "configure", contract, options } : { type: "remove", untilMs });
+    if (hasDemand) this.#listener.reportChanged(this);
   }
 
   /** The pod begins to stop, and its program ends some time later. */
@@ -195,6 +223,16 @@ export class SimPod extends SimProcess {
     this.handle({ type: "channelLost", channelId, clean: false });
   }
 
+  /** The records of a fill take time. Later changes are few, and take none. */
+  #transferMs(to: string, { kind }: PodMessage): number {
+    if (kind.case !== "changes" || kind.value.records === undefined) return 0;
+    const { index, base, records } = kind.value;
+    if (index === 1 && base === undefined) this.#fills.set(to, records.stream);
+    if (this.#fills.get(to) !== records.stream) return 0;
+    if (records.isCaughtUp) this.#fills.delete(to);
+    return Math.min(maxFillMessageMs, records.records.length * this.#dependencies.recordMs);
+  }
+
   #perform(effect: QueuePodEffect): void {
     const { network, promises } = this.#dependencies;
     if (effect.type === "sendToPod") {
@@ -203,9 +241,10 @@ export class SimPod extends SimProcess {
         ? decodePodMessage(encodePodMessage(effect.message))
         : effect.message;
       if (message === undefined) throw new Error("a pod has sent a message that others refuse");
-      network.send(this, effect.to, (pod) => {
+      const deliver = (pod: SimProcess): void => {
         if (pod instanceof SimPod) pod.handle({ type: "podMessage", from: this.self, message });
-      });
+      };
+      network.send(this, effect.to, deliver, this.#transferMs(effect.to, message));
     } else if (effect.type === "send" || effect.type === "closeChannel") {
       const channel = this.#channels.get(effect.channelId);
       if (channel === undefined) return;
@@ -214,6 +253,8 @@ export class SimPod extends SimProcess {
           ? carried(this.#dependencies, ToProviderSchema, effect.message)
           : undefined;
       if (message === undefined) this.#channels.delete(effect.channelId);
+      const grants = message?.kind.case === "deliver" ? message.kind.value.items : [];
+      for (const { ticket } of grants) promises.grantSent(ticket, this.engine.term?.queueId);
       const { nowMs } = this.world;
       const { worker, id } = channel;
       network.send(this, worker.id, () => worker.receive(id, message, nowMs));
@@ -225,6 +266,8 @@ export class SimPod extends SimProcess {
         const { ticket } = effect.reply;
         this.world.after(1, () => this.run(() => this.handle({ type: "watchTicket", ticket })));
       }
+    } else if (effect.type === "outcome") {
+      promises.resultSent(effect.item.ticket, this.engine.term?.queueId);
     } else if (effect.type === "addedItemEnded") {
       promises.outcomeArrived(this, effect.ticket, effect.item);
     } else if (effect.type === "writeReplica") {

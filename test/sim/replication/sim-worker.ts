@@ -37,6 +37,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
   readonly #channels = new Map<number, string>();
   readonly #running = new Set<string>();
   #lastCall = 0;
+  #isDraining = false;
 
   constructor(id: string, dependencies: Dependencies) {
     super(id, dependencies.world);
@@ -51,6 +52,19 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     this.#presence = dependencies.random.chance(0.7) ? { presence: id } : {};
     this.#ticker.handle({ type: "presenceOpened", presence: id });
     this.#pull();
+  }
+
+  /** The pod has begun to stop. */
+  drain(): void {
+    this.#isDraining = true;
+    this.#ticker.handle({ type: "drain" });
+  }
+
+  /** The pod has ended, and its program with it. */
+  end(): void {
+    this.isAlive = false;
+    for (const lease of this.#running) this.#dependencies.promises.runAbandoned(lease);
+    this.#running.clear();
   }
 
   /** The primary of a term is announced. */
@@ -111,7 +125,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     const call = ++this.#lastCall;
     this.#replies.set(call, (reply) => {
       if (reply.kind === "pulled") for (const item of reply.items) this.#work(item);
-      this.#pull();
+      if (!this.#isDraining) this.#pull();
     });
     this.#ticker.handle({ type: "pull", call, max: 3, waitMs: 60_000, ...this.#presence });
   }

@@ -329,6 +329,7 @@ spec:
                     maxBytes: 256Mi
                     overflow: Refuse
                     durability: Replicated
+                    standbys: true
                   properties:
                     maxItems:
                       description: "Most items that the queue may have at once: ready, delayed and leased."
@@ -380,6 +381,10 @@ spec:
                         - Replicated
                         - Disk
                       default: Replicated
+                    standbys:
+                      description: "With durability Replicated and without dedicated pods: the sidecars of two workers stand by, and keep the queue while the producers cannot. If false, only the pods that the selector matches keep it."
+                      type: boolean
+                      default: true
                     dedicated:
                       type: object
                       description: "Runs two pods that have only a sidecar, and only these keep the queue. The work then outlives every producer. It needs `durability: Replicated`, and cannot be added or removed later."
@@ -828,6 +833,25 @@ spec:
                       maximum: 9007199254740991
                       description: The queues that have ended since this id had no items left.
                       format: int64
+                    standbys:
+                      description: The workers that may keep the queue while the producers cannot.
+                      maxItems: 16
+                      type: array
+                      items:
+                        type: object
+                        required:
+                          - pod
+                          - uid
+                        description: A worker's pod.
+                        properties:
+                          pod:
+                            type: string
+                            maxLength: 253
+                            description: The name of the pod.
+                          uid:
+                            type: string
+                            maxLength: 63
+                            description: The uid of the pod.
                     closed:
                       description: The queue has ended, and any loss was reported. The next pod begins another.
                       type: boolean

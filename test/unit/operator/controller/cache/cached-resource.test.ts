@@ -54,6 +54,7 @@ test("a cached resource has a summary that needs no decoding", () => {
     desiredProviders: 1,
     maxProviders: 1_000,
     isReplicated: true,
+    hasStandbys: true,
     maxItems: 10_000,
   });
   expect(cachedCapability(scaled).cachedSpec?.summary).toMatchObject({

@@ -7,6 +7,7 @@ import {
   type ScaleInStep,
   scaleInStep,
 } from "../../../../../operator/reconcile/scaling/scale-in.ts";
+import { rolesOf } from "../../../../../operator/reconcile/scaling/kept-queues.ts";
 import { pod, pool, report, startMs } from "../../../../support/reconcile-rig.ts";
 
 type Pod = SelectedPod<PoolReport>;
@@ -32,17 +33,34 @@ interface Shown {
   readonly kind?: ScaleInInput["targetKind"];
   readonly state?: ScaleInState;
   readonly atMs?: number;
+  readonly roles?: ScaleInInput["roles"];
 }
 
 function step(shown: Shown): ScaleInStep {
   const { pods, current, desired, kind = "Deployment", state = noScaleIn, atMs = nowMs } = shown;
-  const { existing = pods.length } = shown;
-  return scaleInStep({ targetKind: kind, pods, existing, current, desired }, state, atMs);
+  const { existing = pods.length, roles } = shown;
+  return scaleInStep({ targetKind: kind, pods, existing, current, desired, roles }, state, atMs);
 }
 
 function names(pods: readonly Pod[]): string[] {
   return pods.map((it) => it.pod.name).sort();
 }
+
+test.each(["Deployment", "StatefulSet"] as const)(
+  "a %s loses one member of a term at a time",
+  (kind) => {
+    const roles = rolesOf([{ members: ["uid-w-0", "uid-w-1"] }]);
+    const [primary, backup, other] = [worker("w-0"), worker("w-1"), worker("w-2", 5)];
+    const shown = { kind, roles, pods: [primary, backup, other], current: 3 };
+    expect(step({ ...shown, desired: 2 }).quiesced, "last").toEqual(["uid-w-2"]);
+    expect(step({ ...shown, desired: 0 }).quiesced).toEqual(["uid-w-1", "uid-w-2"]);
+    const pods = [primary, { ...backup, pod: pod("w-1", { deleted: true }) }];
+    const leaving = { kind, pods, existing: 1, current: 1, desired: 0 };
+    expect(step({ ...leaving, roles }).quiesced).toEqual([]);
+    const released = rolesOf([{ members: ["uid-w-0"] }]);
+    expect(step({ ...leaving, roles: released }).quiesced).toEqual(["uid-w-0"]);
+  },
+);
 
 describe("scaling in a Deployment", () => {
   test("quiesces the least busy pods, then the youngest, and removes none yet", () => {

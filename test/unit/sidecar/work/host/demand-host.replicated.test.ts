@@ -343,3 +343,26 @@ describe("a removed Demand", () => {
     expect([view?.counts.ready, view?.replication]).toEqual([1, undefined]);
   });
 });
+
+test("a deposed pod stays while no member does and a pod can come, and hands its replica on", async () => {
+  const pods = await ReplicatedPods.start(2);
+  const [deposed, survivor] = [pods.role("primary"), pods.role("backup")];
+  const ticket = await pods.add(deposed);
+  const { authority, time } = pods.cluster;
+  authority.isPodPending = true;
+  pods.cutOff(deposed);
+  await time.elapse(12_000);
+  expect(authority.termOf("echo")?.primary.nodeId).toBe(survivor.nodeId);
+  void survivor.node.drain();
+  await time.elapse(100);
+  let hasLeft = false;
+  void deposed.node.drain().then(() => (hasLeft = true));
+  await time.elapse(20_000);
+  expect(hasLeft).toBe(false);
+  await pods.kill(survivor);
+  pods.cutOff(deposed, "heal");
+  const started = await pods.startPod("web-2");
+  authority.isPodPending = false;
+  await time.elapse(20_000);
+  expect(await pods.value(started.work.item(ticket))).toMatchObject({ state: "ready" });
+});
