@@ -36,7 +36,13 @@ export const conditionReasons = {
   BackupNotConfirming:
     "The backup of a replicated queue does not confirm changes. The primary waits for it, and replaces it after a few seconds. If it stays like this, look at the network between the pods in `status.term`.",
   BackupOnSameNode:
-    "The primary and the backup of a replicated queue share a node, although a pod of the Demand runs on another one. The primary moves the backup there. If it stays like this, that pod cannot be reached or has no free memory.",
+    "The primary and the backup of a replicated queue share a node, although pods with a sidecar run on several. The backup moves as soon as a pod on another node can take it. If it stays like this, there is no such pod, or it has no free memory.",
+  BacklogTooLarge:
+    "A replicated queue has a backup, but a new pod is unlikely to copy it before the grace period of both ends. The estimate is 10 s to start, and 10 MB a second, with 1 KiB added for each item. Raise `terminationGracePeriodSeconds` as the message says.",
+  NodeLost:
+    "All replicas of a replicated queue are on nodes that have stopped responding. The queue waits for them, and adds fail with `QUEUE_AWAY`. The message has the command that ends the wait, and says what that loses. See docs/runbooks/queue-node-lost.md.",
+  PeerPortBlocked:
+    "For 15 s, sidecars have been unable to connect to a pod that has the queue, although the operator hears both sides. A NetworkPolicy, a service mesh or a firewall blocks the port that the message names. See docs/install.md#service-meshes.",
   ReliefPodsStuck:
     "Relief pods are still terminating a minute after their grace period, usually because their node is dead. The operator does not replace them, because they have claims or another relief pod is missing too. Switch their nodes off, then run the command in the message.",
   TooFewMachines:

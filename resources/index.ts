@@ -48,7 +48,7 @@ export {
 export type { ItemLoss, SessionLoss } from "./losses.ts";
 export { nearestName } from "./schema/nearest-name.ts";
 export type { NodeFile } from "./node-file.ts";
-export { selects } from "./schema/selector.ts";
+export { formatSelector, selects } from "./schema/selector.ts";
 export type { Selector } from "./schema/selector.ts";
 export type { SessionTier } from "./tier/session-tier.ts";
 export { formatWriteLoss, type SessionTierStatus } from "./tier/session-tier-status.ts";

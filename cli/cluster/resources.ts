@@ -54,6 +54,7 @@ export interface ContainerStatus {
 export interface Workload extends ApiObject {
   readonly spec?: {
     readonly replicas?: number;
+    readonly selector?: Selector;
     readonly ordinals?: { readonly start?: number };
     readonly strategy?: {
       readonly type?: string;
@@ -61,6 +62,11 @@ export interface Workload extends ApiObject {
     };
     readonly template?: { readonly metadata?: Pick<Pod["metadata"], "labels" | "annotations"> };
   };
+}
+
+/** A PodDisruptionBudget. Without a selector it has no pods, and with an empty one all. */
+export interface Budget extends ApiObject {
+  readonly spec?: { readonly selector?: Selector };
 }
 
 export interface ConfigMap extends ApiObject {
@@ -129,6 +135,13 @@ export const types = {
   }),
   deployments: resourceType<Workload>({ ...apps, plural: "deployments", kind: "Deployment" }),
   statefulSets: resourceType<Workload>({ ...apps, plural: "statefulsets", kind: "StatefulSet" }),
+  budgets: resourceType<Budget>({
+    group: "policy",
+    version: "v1",
+    plural: "poddisruptionbudgets",
+    kind: "PodDisruptionBudget",
+    namespaced: true,
+  }),
   definitions: resourceType<InstalledDefinition>({
     group: "apiextensions.k8s.io",
     version: "v1",
@@ -178,17 +191,4 @@ export function hasFinished({ spec, status }: Pod): boolean {
   const containers = status?.containerStatuses ?? [];
   if ((spec?.restartPolicy ?? "Always") === "Always" || containers.length === 0) return false;
   return containers.every(({ state }) => state?.terminated?.exitCode === 0);
-}
-
-/**
- * Whether the node of a pod has stopped reporting. The phase then stays `Running`, because only the
- * kubelet changes it. The node controller sets `Ready` to false and leaves the other conditions as
- * they were, so this needs no permission to read nodes.
- */
-export function isOnLostNode({ status }: Pod): boolean {
-  if (status?.phase !== "Running") return false;
-  const find = (wanted: string) => status.conditions?.find(({ type }) => type === wanted);
-  const ready = find("Ready");
-  if (ready?.status !== "False" || ready.reason === "ReadinessGatesNotReady") return false;
-  return find("ContainersReady")?.status === "True";
 }

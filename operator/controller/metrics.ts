@@ -25,6 +25,14 @@ export const lossMetrics = declareMetrics("operator/controller", {
       "responding, as their sidecars last reported. Only the leader counts them.",
     labels: ["namespace", "demand"],
   },
+  nodeLost: {
+    kind: "gauge",
+    name: "spillway_operator_queue_node_lost",
+    help:
+      "1 while a replicated queue waits, because all its replicas are on nodes that have stopped " +
+      "responding. Only the leader has it.",
+    labels: ["namespace", "demand"],
+  },
   sessions: {
     kind: "gauge",
     name: "spillway_operator_sessions_lost",

@@ -29,6 +29,7 @@ export { operatorAccess, type AccessOptions } from "./roles.ts";
 export { replaceCommand, restartCommand, workloadOf } from "./restart-command.ts";
 export {
   admits,
+  isOnLostNode,
   type NodeFields,
   schedulable,
   type SchedulableNode,

@@ -1,4 +1,4 @@
-/** Which Kubernetes nodes a pod may run on, apart from their free capacity. */
+/** Which Kubernetes nodes a pod may run on, apart from their free capacity, and which are lost. */
 import { selects } from "../../resources/index.ts";
 
 /** A taint of a node, or the taint that a toleration names. */
@@ -50,4 +50,26 @@ export function admits(node: SchedulableNode, pod: NodeConstraints = {}): boolea
   return (
     selects({ matchLabels: pod.nodeSelector ?? {} }, node.labels) && node.taints.every(isTolerated)
   );
+}
+
+interface PodStatusFields {
+  readonly phase?: string;
+  readonly conditions?: readonly {
+    readonly type?: string;
+    readonly status?: string;
+    readonly reason?: string;
+  }[];
+}
+
+/**
+ * Whether the node of a pod has stopped reporting. The phase then stays `Running`, because only the
+ * kubelet changes it. The node controller sets `Ready` to false and leaves the other conditions as
+ * they were, so this needs no permission to read nodes.
+ */
+export function isOnLostNode({ status }: { readonly status?: PodStatusFields }): boolean {
+  if (status?.phase !== "Running") return false;
+  const find = (wanted: string) => status.conditions?.find(({ type }) => type === wanted);
+  const ready = find("Ready");
+  if (ready?.status !== "False" || ready.reason === "ReadinessGatesNotReady") return false;
+  return find("ContainersReady")?.status === "True";
 }

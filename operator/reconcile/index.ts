@@ -28,13 +28,16 @@ export { parseLabelSelector } from "./label-selector.ts";
 export { type MissingCounts, type MissingPod, MissingSidecars } from "./missing-sidecars.ts";
 export type {
   Acknowledged,
+  BlockedPort,
   ContractState,
   FrontReport,
   ItemCounts,
   MulticastReport,
   Observed,
+  ObservedMember,
   ObservedPod,
   ObservedTerm,
+  Placement,
   PoolReport,
   QueueIncarnation,
   QueueReport,

@@ -59,18 +59,3 @@ function parseRequirement(text: string): Expression | undefined {
   const [, not, name = ""] = exists;
   return { key: name, operator: not === "!" ? "DoesNotExist" : "Exists" };
 }
-
-/** Formats a selector for a message. It is truncated with an ellipsis after 200 characters. */
-export function formatSelector({ matchLabels = {}, matchExpressions = [] }: Selector): string {
-  const text = [
-    ...Object.entries(matchLabels).map(([name, value]) => `${name}=${value}`),
-    ...matchExpressions.map(formatRequirement),
-  ].join(",");
-  return text.length > 200 ? `${text.slice(0, 200)}…` : text;
-}
-
-function formatRequirement({ key: name, operator, values = [] }: Expression): string {
-  if (operator === "Exists") return name;
-  if (operator === "DoesNotExist") return `!${name}`;
-  return `${name} ${operator === "In" ? "in" : "notin"} (${values.join(",")})`;
-}

@@ -1,7 +1,6 @@
 /** Turns a survey of the selected sidecars into conditions and their messages. */
-import type { Condition, Selector } from "../../resources/index.ts";
+import { type Condition, formatSelector, type Selector } from "../../resources/index.ts";
 import type { ConditionValue } from "./conditions.ts";
-import { formatSelector } from "./label-selector.ts";
 import type { Acknowledged, SelectedPod } from "./observed.ts";
 import type { Survey } from "./survey.ts";
 
@@ -21,8 +20,10 @@ export function notApplied(it: Survey<unknown>, selector: Selector): ConditionVa
     message,
   });
   if (it.active.length === 0) {
+    const text = formatSelector(selector);
+    const shown = text.length > 200 ? `${text.slice(0, 200)}…` : text;
     const message =
-      `No pod that has a sidecar matches the selector ${formatSelector(selector)}. Compare it with ` +
+      `No pod that has a sidecar matches the selector ${shown}. Compare it with ` +
       "the labels of the pods (kubectl get pods --show-labels). If the pods have no sidecar, label " +
       'them or their namespace spillway.dev/inject: "true", and create them again.';
     return no("NoPods", message);

@@ -142,3 +142,21 @@ function meets(condition: z.output<typeof expression>, value: string | undefined
       return value === undefined;
   }
 }
+
+/** Formats a selector as `kubectl --selector` reads it. */
+export function formatSelector({ matchLabels = {}, matchExpressions = [] }: Selector): string {
+  return [
+    ...Object.entries(matchLabels).map(([name, value]) => `${name}=${value}`),
+    ...matchExpressions.map(formatRequirement),
+  ].join(",");
+}
+
+function formatRequirement({
+  key: name,
+  operator,
+  values = [],
+}: z.output<typeof expression>): string {
+  if (operator === "Exists") return name;
+  if (operator === "DoesNotExist") return `!${name}`;
+  return `${name} ${operator === "In" ? "in" : "notin"} (${values.join(",")})`;
+}

@@ -20,6 +20,7 @@ export function demandStatus(
     oldestReadySeconds: 0,
     providers: connectedProviders.map((id) => ({ id, leased: 0, credit: 0 })),
     unsavedItems: 0,
+    pendingBytes: 0,
     isOnDisk: false,
   };
   return reported as DemandStatus;

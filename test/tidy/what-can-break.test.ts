@@ -24,7 +24,7 @@ const harmless: ReadonlySet<ConditionReason> = new Set([
   // It reports what has happened, and sessions work. docs/backup.md says what to do.
   "WritesLost",
   // The primary replaces such a backup, or goes on alone.
-  ...(["BackupNotConfirming", "BackupOnSameNode"] as const),
+  "BackupNotConfirming",
   // Where multicast is not heard, peers come from the operator.
   ...(["MulticastHeard", "MulticastSameNode", "MulticastPartial", "MulticastSilent"] as const),
   ...(["MulticastNoInterface", "MulticastOff", "MulticastUnknown"] as const),

@@ -20,8 +20,13 @@ const maxNamespaces = 20;
 /** Reasons that are transient or that the user chose. */
 const benignReasons: ReadonlySet<Condition["reason"]> = new Set(["Scaling", "Paused"]);
 
-/** A Demand with one pod works, so its missing backup is only a warning. */
-const toleratedReasons: typeof benignReasons = new Set([...benignReasons, "PrimaryAlone"]);
+/** A Demand works with these reasons, so they are only warnings. */
+const toleratedReasons: typeof benignReasons = new Set([
+  ...benignReasons,
+  "PrimaryAlone",
+  "BackupOnSameNode",
+  "BacklogTooLarge",
+]);
 
 /**
  * Repeats the problems in the resources' conditions, one line for each namespace. A resource

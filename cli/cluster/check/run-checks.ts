@@ -12,6 +12,7 @@ import { customResourceDefinition, definedKinds } from "../../../resources/index
 import { queryPods } from "../access/query-pods.ts";
 import { ClusterAccess } from "../access/cluster-access.ts";
 import { ClusterError } from "../cluster-error.ts";
+import { checkBudgets } from "./budget-checks.ts";
 import type { CheckLine } from "./check-line.ts";
 import {
   checkDefinition,
@@ -244,7 +245,13 @@ async function podChecks(
           access.list(types.deployments, { namespace }),
           access.list(types.statefulSets, { namespace }),
         ]);
-        return checkQueues({ demands, capabilities, deployments, statefulSets, pods });
+        return [
+          ...checkQueues({ demands, capabilities, deployments, statefulSets, pods }),
+          ...(await skipIfForbidden("budgets", async () => {
+            const budgets = (await access.list(types.budgets, { namespace })) ?? [];
+            return checkBudgets({ demands, workloads: [...deployments, ...statefulSets], budgets });
+          })),
+        ];
       })),
       checkNamespaces(namespaces, parseInjectionConfig(config).watchNamespaces),
     ];

@@ -30,7 +30,8 @@ import {
 import { isPodOfDemand } from "./demand-pods.ts";
 import { contractNames } from "../../../runtime/pure/contract-names.ts";
 import type { ClusterError } from "../cluster-error.ts";
-import { hasFinished, isOnLostNode, isRunning, type Pod } from "../resources.ts";
+import { isOnLostNode } from "../../../operator/manifests/index.ts";
+import { hasFinished, isRunning, type Pod } from "../resources.ts";
 
 /** A pod with a sidecar, and that sidecar's report. */
 export interface ObservedPod {
@@ -90,10 +91,12 @@ export interface ClusterStatus extends ProblemLists {
 export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
   const names = podNames(observed);
   const finished = finishedResources(observed);
+  // The condition of such a Demand says better why its workers are idle.
+  const explained = new Set([...finished.demands, ...demandsWithBlockedPort(observed)]);
   const work = workStatus(
     observed.pods.flatMap(({ pod, report }) => {
       if (report === undefined) return [];
-      const shown = withoutIdleWorkers(report, observed.demands, finished.demands);
+      const shown = withoutIdleWorkers(report, observed.demands, explained);
       return [{ name: pod.metadata.name, nodeId: uidOf(pod), report: shown }];
     }),
     `-n ${observed.namespace}`,
@@ -121,6 +124,12 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
       ...(observed.sharedNodes ?? []).map((text) => problem("RELIEF_PODS_SHARE_NODE", text)),
     ]),
   };
+}
+
+function demandsWithBlockedPort({ demands }: ObservedNamespace): string[] {
+  return demands.flatMap(({ resource: { metadata, status } }) =>
+    status?.conditions?.some(({ reason }) => reason === "PeerPortBlocked") ? metadata.name : [],
+  );
 }
 
 /** The members of a term keep their names when their pods are gone. */
@@ -191,20 +200,20 @@ function finishedResources({ pods, demands, capabilities, tiers }: ObservedNames
   };
 }
 
-/** A worker that gets no items is not a problem if all its producers have finished. */
+/** A worker that gets no items is not a problem if all its Demands are among `explained`. */
 function withoutIdleWorkers(
   report: SidecarReport,
   demands: ObservedNamespace["demands"],
-  finished: ReadonlySet<string>,
+  explained: ReadonlySet<string>,
 ): SidecarReport {
-  if (!report.ok || finished.size === 0) return report;
+  if (!report.ok || explained.size === 0) return report;
   const capabilities = report.capabilities.map((capability) => {
     const served = demands.filter((read) => {
       const { request, response } = read.ok ? contractNames(read.resource.spec.contract) : {};
       return request === capability.request && response === capability.response;
     });
     const isIdle =
-      served.length > 0 && served.every((it) => finished.has(it.resource.metadata.name));
+      served.length > 0 && served.every((it) => explained.has(it.resource.metadata.name));
     return isIdle ? { ...capability, notDelivering: undefined } : capability;
   });
   return { ...report, capabilities };
@@ -451,6 +460,11 @@ export function conditionProblems(
   });
 }
 
+const fatalEvents: Partial<Record<Condition["reason"], string>> = {
+  BackupOnSameNode: "a node were lost",
+  BacklogTooLarge: "two pods stopped together",
+};
+
 /** Returns undefined if the condition is healthy or does not affect the work. */
 function describeCondition({ type, status, reason }: Condition): string | undefined {
   switch (type) {
@@ -466,7 +480,7 @@ function describeCondition({ type, status, reason }: Condition): string | undefi
       // A small cluster is not a problem. `shared-nodes.ts` reports pods that could be spread.
       return status === "True" || reason === "TooFewMachines"
         ? undefined
-        : `would lose data if a ${reason === "BackupOnSameNode" ? "node" : "pod"} were lost`;
+        : `would lose data if ${fatalEvents[reason] ?? "a pod were lost"}`;
     default:
       return undefined;
   }

@@ -437,6 +437,18 @@ groups:
             pods. If its primary is lost, its items are lost too. Without a primary, adds fail.
           runbook_url: docs/runbooks/queue-not-redundant.md
 
+      - alert: SpillwayQueueNodeLost
+        expr: max by (namespace, demand) (spillway_operator_queue_node_lost) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A queue is down, because all its replicas are on nodes that do not respond.
+          description: >-
+            For 1 minute, the queue of Demand {{ $labels.namespace }}/{{ $labels.demand }} has waited for a lost node.
+            Adds fail until the node is back, or until you run the command in the Demand's condition Ready.
+          runbook_url: docs/runbooks/queue-node-lost.md
+
       - alert: SpillwayItemsLost
         expr: max by (namespace, demand) (spillway_operator_items_lost) > 0
         for: 1m

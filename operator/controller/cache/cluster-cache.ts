@@ -5,6 +5,7 @@ import {
   type FrontReport,
   isOlder,
   type KeptQueue,
+  type Placement,
   type ReliefPod,
   type PoolReport,
   type QueuePod,
@@ -17,7 +18,7 @@ import {
   initialRing,
 } from "../../reconcile/index.ts";
 import { type ApiObject, type ScopedCache, splitKey } from "../../kubernetes/index.ts";
-import type { StoredCapability } from "../../../resources/index.ts";
+import type { StoredCapability, StoredTerm } from "../../../resources/index.ts";
 import {
   type CachedAny,
   type CachedCapability,
@@ -27,6 +28,7 @@ import {
   readCached,
   scaleTargetOf,
 } from "./cached-resource.ts";
+import { type Dialer, blockedPortOf, failedDialsOf } from "./blocked-ports.ts";
 import { Caches, type CachesComponents } from "./caches.ts";
 import { type CachedPod, isReady, reliefTierOf } from "./cluster-objects.ts";
 import { caFingerprints } from "../trust/injected-trust.ts";
@@ -44,6 +46,7 @@ import { byUid, type PodState, reportedOf } from "./reported.ts";
 import type { TargetRef } from "./scale-client.ts";
 import {
   frontReport,
+  observedMember,
   poolReport,
   queueReport,
   type ReportContext,
@@ -94,6 +97,10 @@ export class ClusterCache extends Caches {
   readonly #supplies = new Map<string, Supply>();
   /** Memoized in the same way. */
   readonly #workers = new Map<string, readonly PodState[]>();
+  /** Memoized in the same way, by namespace. */
+  readonly #failedDials = new Map<string, ReadonlyMap<string, readonly Dialer[]>>();
+  /** Memoized until a pod changes. */
+  #hasSeveralNodes: boolean | undefined;
   /**
    * Memoized by `namespace/name` of the tier, because thousands of pods may use hundreds of tiers.
    */
@@ -143,8 +150,34 @@ export class ClusterCache extends Caches {
       const podState = this.#podState(cached);
       const starts = queueIncarnationsOf(podState, demand.metadata.uid, this.#originMs);
       const role = isStandbyOf(demand, cached) && { isStandby: true };
-      return { ...this.#queuePod(demand, podState), ...role, ...(starts.length > 0 && { starts }) };
+      const blocked = blockedPortOf(podState, this.#failedDialsIn(demand.metadata.namespace));
+      const more = { ...(starts.length > 0 && { starts }), ...(blocked && { blocked }) };
+      return { ...this.#queuePod(demand, podState), ...role, ...more };
     });
+  }
+
+  #failedDialsIn(namespace: string): ReadonlyMap<string, readonly Dialer[]> {
+    const found = this.#failedDials.get(namespace) ?? failedDialsOf(this.#podStatesIn(namespace));
+    this.#failedDials.set(namespace, found);
+    return found;
+  }
+
+  /** The pods of a term's members, whether or not the Demand selects them. */
+  placementOf({ metadata }: CachedDemand, term: StoredTerm | undefined): Placement {
+    const members = (["primary", "backup"] as const).flatMap((role) => {
+      const cached = this.podOf(term?.[role]?.uid ?? "");
+      if (cached?.metadata.namespace !== metadata.namespace) return [];
+      return observedMember(role, this.#podState(cached), metadata.uid);
+    });
+    const isTogether = members.length === 2 && members[0]?.node === members[1]?.node;
+    return { namespace: metadata.namespace, members, sharesNode: isTogether && this.#spansNodes() };
+  }
+
+  /** The operator may have no right to list nodes, so it goes by the pods that have a sidecar. */
+  #spansNodes(): boolean {
+    const nodeOf = (it: CachedPod) =>
+      it.status?.phase === "Running" && !it.isOnLostNode ? (it.spec?.nodeName ?? []) : [];
+    return (this.#hasSeveralNodes ??= new Set(this.pods.list().flatMap(nodeOf)).size > 1);
   }
 
   /** The queues of a Demand in recently removed pods. */
@@ -414,12 +447,14 @@ export class ClusterCache extends Caches {
   }
 
   #listen(): void {
-    const forgetSupplies = (): void => {
+    const forgetReports = (): void => {
       this.#supplies.clear();
       this.#workers.clear();
+      this.#failedDials.clear();
     };
     this.pods.onChange((change) => {
       this.#selected.clear();
+      this.#hasSeveralNodes = undefined;
       const before = change.type === "removed" ? undefined : change.previous;
       for (const pod of [before, change.object]) {
         const tier = pod && servedTierOf(pod);
@@ -429,9 +464,9 @@ export class ClusterCache extends Caches {
     this.tiers.onChange(({ type, object: { metadata } }) => {
       if (type === "removed") this.#forgetPodsOf(metadata.namespace, metadata.name);
     });
-    this.pods.onChange(forgetSupplies);
-    this.capabilities.onChange(forgetSupplies);
-    this.#components.sidecars.onChange(forgetSupplies);
+    this.pods.onChange(forgetReports);
+    this.capabilities.onChange(forgetReports);
+    this.#components.sidecars.onChange(forgetReports);
   }
 
   #podStatesIn(namespace: string): PodState[] {

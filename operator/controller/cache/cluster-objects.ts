@@ -2,7 +2,7 @@
  * Pods and ConfigMaps in the informer caches. They are reduced to the fields that are read, so that
  * the operator's memory does not depend on what others write into them.
  */
-import { labels as ownLabels, podDeletionCost, workloadOf } from "../../manifests/index.ts";
+import { isOnLostNode, labels as ownLabels, podDeletionCost, workloadOf } from "../../manifests/index.ts";
 import { type ApiObject, type ResourceType, resourceType } from "../../kubernetes/index.ts";
 import { type InjectedTrust, injectedTrust } from "../trust/injected-trust.ts";
 import { slimMetadata } from "./slim-metadata.ts";
@@ -16,9 +16,11 @@ export interface CachedPod extends ApiObject {
   readonly isOfJob?: true;
   /** The kind and the name of the workload whose rollouts replace it, if there is one. */
   readonly workload?: string;
-  /** Retained only for relief pods. */
+  /** Its Kubernetes node has stopped reporting. */
+  readonly isOnLostNode?: true;
   readonly spec?: NonNullable<Parameters<typeof injectedTrust>[0]["spec"]> & {
     readonly nodeName?: string;
+    readonly terminationGracePeriodSeconds?: number;
   };
   readonly status?: {
     readonly phase?: string;
@@ -58,7 +60,7 @@ function exceedsLabelLimit(labels: Readonly<Record<string, string>>): boolean {
 
 /** Reduces a pod to the fields that are read. */
 export function slimPod(pod: CachedPod): CachedPod {
-  const { metadata, spec: { nodeName } = {}, status } = pod;
+  const { metadata, spec: { nodeName, terminationGracePeriodSeconds } = {}, status } = pod;
   const { labels = {} } = metadata;
   const hasTooManyLabels = exceedsLabelLimit(labels);
   const cost = metadata.annotations?.[podDeletionCost];
@@ -78,7 +80,8 @@ export function slimPod(pod: CachedPod): CachedPod {
     ...(hasTooManyLabels ? { hasTooManyLabels } : {}),
     ...(isOfJob ? { isOfJob } : {}),
     ...(workload !== undefined && { workload }),
-    ...(nodeName !== undefined && reliefTierOf(pod) !== undefined ? { spec: { nodeName } } : {}),
+    ...(isOnLostNode(pod) && { isOnLostNode: true as const }),
+    ...(nodeName !== undefined && { spec: { nodeName, terminationGracePeriodSeconds } }),
   };
   if (status === undefined) return cached;
   const ran = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])].some(

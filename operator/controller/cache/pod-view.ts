@@ -89,6 +89,7 @@ export function podDiffers(before: CachedPod | undefined, after: CachedPod): boo
     JSON.stringify([
       observedPod(pod),
       assignedPod(pod),
+      pod.isOnLostNode,
       // The readiness of other pods is read only on demand.
       (servedTierOf(pod) ?? dedicatedDemandOf(pod)) !== undefined && isReady(pod),
     ]);

@@ -15,11 +15,13 @@ import type {
   Acknowledged,
   FrontReport,
   MulticastReport,
+  ObservedMember,
   PoolReport,
   QueueReport,
   SidecarReport,
 } from "../../reconcile/index.ts";
 import type { SidecarState } from "../ports.ts";
+import type { PodState } from "./reported.ts";
 
 /** Which resource a report is about, and the clocks to convert its times. */
 export interface ReportContext {
@@ -47,6 +49,27 @@ export function queueReport(
   const report = state.report?.demands.find(({ resource }) => resource?.uid === context.uid);
   const part = report && queueOf(report, desiredProviders);
   return { ...commonFields(state, context), ...(part === undefined ? {} : { part }) };
+}
+
+/** The pod of a member of a Demand's term, with what its sidecar has last reported. */
+export function observedMember(
+  role: ObservedMember["role"],
+  { cached, state }: PodState,
+  demandUid: string,
+): ObservedMember {
+  const queues = state?.report?.demands.filter(({ primaryTerm }) => primaryTerm > 0n) ?? [];
+  return {
+    role,
+    pod: cached.metadata.name,
+    node: cached.spec?.nodeName ?? "",
+    isLost: cached.isOnLostNode === true && state?.attached !== true,
+    graceSeconds: cached.spec?.terminationGracePeriodSeconds ?? 30,
+    items: queues.find(({ resource }) => resource?.uid === demandUid)?.unsavedItems,
+    backlog: {
+      items: queues.reduce((sum, it) => sum + it.unsavedItems, 0),
+      bytes: queues.reduce((sum, it) => sum + Number(it.pendingBytes), 0),
+    },
+  };
 }
 
 /** A sidecar's report about a Capability. */

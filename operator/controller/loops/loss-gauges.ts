@@ -8,31 +8,33 @@ import { lossMetrics } from "../metrics.ts";
 
 type Named = Pick<StoredMetadata, "namespace" | "name" | "uid">;
 
-/** The gauges of lost items and sessions. Only resources with a loss have a series. */
+const kinds = ["items", "sessions", "nodeLost"] as const;
+type Kind = (typeof kinds)[number];
+
+/** The gauges of lost items, sessions and nodes. Only resources with a loss have a series. */
 export class LossGauges {
-  /** By uid of the resource. */
-  readonly #lost = new Map<string, Named & { kind: "items" | "sessions"; count: number }>();
+  /** By the kind of loss and the uid of the resource. */
+  readonly #lost = new Map<string, Named & { kind: Kind; count: number }>();
 
   constructor(metrics: Metrics) {
-    const { items, sessions } = metrics.register(lossMetrics);
+    const gauges = metrics.register(lossMetrics);
     metrics.onCollect(() => {
-      items.reset();
-      sessions.reset();
+      for (const kind of kinds) gauges[kind].reset();
       for (const { kind, namespace, name, count } of this.#lost.values()) {
-        if (kind === "items") items.set({ namespace, demand: name }, count);
-        else sessions.set({ namespace, tier: name }, count);
+        if (kind === "sessions") gauges.sessions.set({ namespace, tier: name }, count);
+        else gauges[kind].set({ namespace, demand: name }, count);
       }
     });
   }
 
   /** Sets what a resource has lost. */
-  set(kind: "items" | "sessions", { namespace, name, uid }: Named, count: number): void {
-    if (count === 0) this.#lost.delete(uid);
-    else this.#lost.set(uid, { namespace, name, uid, kind, count });
+  set(kind: Kind, { namespace, name, uid }: Named, count: number): void {
+    if (count === 0) this.#lost.delete(`${kind}/${uid}`);
+    else this.#lost.set(`${kind}/${uid}`, { namespace, name, uid, kind, count });
   }
 
   /** Forgets a deleted resource. */
   forget({ uid }: Named): void {
-    this.#lost.delete(uid);
+    for (const kind of kinds) this.#lost.delete(`${kind}/${uid}`);
   }
 }

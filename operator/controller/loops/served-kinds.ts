@@ -56,11 +56,12 @@ export function servedDemands(
               ...cluster.unreportedQueuesOf(cached, observed.leaderSinceMs),
             ];
       const replication = cached && terms.observedOf(cached);
+      const placement = cached && replication && cluster.placementOf(cached, replication.term);
       const error = workloadErrors.get(keyOfStored({ metadata }));
       const dedicated = cached && dedicatedPodsOf(cluster, cached, error);
       const outcome = reconcileDemand(
         read,
-        { ...observed, ...supply, removed, replication, dedicated },
+        { ...observed, ...supply, removed, replication, placement, dedicated },
         nowMs,
       );
       // Each loss counts at least one item, so that the alert fires.
@@ -69,6 +70,8 @@ export function servedDemands(
         0,
       );
       gauges.set("items", metadata, lost);
+      const isNodeLost = outcome.status.conditions.some(({ reason }) => reason === "NodeLost");
+      gauges.set("nodeLost", metadata, Number(isNodeLost));
       return outcome;
     },
   };

@@ -106,7 +106,7 @@ export class TermLoop {
   /** @returns undefined unless the Demand has durability Replicated. */
   observedOf({ metadata, cachedSpec, term }: CachedDemand): ObservedTerm | undefined {
     if (cachedSpec?.summary?.isReplicated !== true) return undefined;
-    const unreviewed = { term, ended: [], eligiblePods: 1, sharesNode: false, loss: undefined };
+    const unreviewed = { term, ended: [], eligiblePods: 1, loss: undefined };
     return this.#queues.get(metadata.uid)?.observed ?? unreviewed;
   }
 
@@ -338,24 +338,14 @@ export class TermLoop {
       );
     });
     const eligiblePods = queue.pods.filter(({ isEligible }) => isEligible).length;
-    const sharesNode = notice !== undefined && isNeedlesslyTogether(notice);
     const awaitsSelector = queue.authority.awaitsSelector(cluster.nowMs());
     const { stored, loss } = queue;
-    const observed = { term: stored.term, ended, eligiblePods, sharesNode, awaitsSelector, loss };
+    const observed = { term: stored.term, ended, eligiblePods, awaitsSelector, loss };
     if (deepEqual(observed, queue.observed)) return;
     const isNewTerm = !deepEqual(observed.term, queue.observed?.term);
     queue.observed = observed;
     onChange(demand, isNewTerm);
   }
-}
-
-function isNeedlesslyTogether({ term, pods }: TermNotice): boolean {
-  const [primary, backup] = [term.primary, term.backup].map((member) =>
-    pods.find(({ nodeId }) => nodeId === member?.nodeId),
-  );
-  const isBetter = ({ isEligible, isOfJob, state, host }: DemandPod) =>
-    isEligible && state === "running" && host !== primary?.host && (!isOfJob || backup?.isOfJob);
-  return primary?.host === backup?.host && pods.some(isBetter);
 }
 
 function membersOf({ stored: { term } }: Queue): StoredTerm["primary"][] {

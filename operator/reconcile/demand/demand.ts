@@ -9,11 +9,13 @@ import type {
   ItemCounts,
   Observed,
   ObservedTerm,
+  Placement,
   QueueIncarnation,
   QueueReport,
   SelectedPod,
   Supply,
 } from "../observed.ts";
+import { backlogTooLarge, backupOnSameNode, nodeLost, peerPortBlocked } from "./queue-risks.ts";
 import { type ReplicatedQueue, replicatedQueueOf } from "./replicated-demand.ts";
 import { createReconciler } from "../served.ts";
 import {
@@ -34,6 +36,8 @@ export interface ObservedDemand extends Observed<QueueReport> {
   readonly removed?: readonly QueueIncarnation[];
   /** Present with durability Replicated. */
   readonly replication?: ObservedTerm | undefined;
+  /** Present with durability Replicated. */
+  readonly placement?: Placement | undefined;
   /** Present with `queue.dedicated`. */
   readonly dedicated?: ObservedDedicatedPods | undefined;
 }
@@ -53,7 +57,26 @@ export const reconcileDemand = createReconciler<
     const { supply = noSupply } = observed;
     const replicated = replicatedOf(observed, nowMs);
     const input = { counts, refusal, paused, selector, supply, replicated, nowMs };
-    const conditions = { ...computeConditions(surveyed, input), Redundant: replicated?.redundant };
+    const conditions = {
+      ...computeConditions(surveyed, input),
+      Redundant: replicated && redundantOf(replicated, observed),
+    };
+    const lost = lostNodeOf(observed);
+    if (lost !== undefined) return { ...conditions, Ready: refusal ?? lost, Redundant: lost };
+    const blocked = peerPortBlocked(queuePods(surveyed, replicated));
+    if (blocked !== undefined) {
+      // The advice of these reasons would not help.
+      const { Ready, Redundant } = conditions;
+      const isUnserved = Ready !== "unchanged" && Ready.reason === "NoProviders";
+      const isAlone =
+        Redundant?.reason === "PrimaryAlone" && (observed.replication?.eligiblePods ?? 0) > 1;
+      return {
+        ...conditions,
+        Ready: isUnserved ? blocked : Ready,
+        Redundant: isAlone ? blocked : Redundant,
+        Degraded: { ...blocked, status: "True" },
+      };
+    }
     const replaced = oldCaOf(surveyed, observed);
     const missing = replaced ?? (observed.dedicated && dedicatedPodsMissing(observed.dedicated));
     if (missing === undefined) return conditions;
@@ -75,6 +98,18 @@ export const reconcileDemand = createReconciler<
     return withItemLosses(outcome, queues, before);
   },
 });
+
+function lostNodeOf({ replication, placement, dedicated }: ObservedDemand) {
+  const hasDisks = dedicated?.workload.kind === "StatefulSet";
+  return replication && placement && nodeLost(placement, replication, hasDisks);
+}
+
+function redundantOf({ redundant }: ReplicatedQueue, { placement, dedicated }: ObservedDemand) {
+  if (redundant.status !== "True" || placement === undefined) return redundant;
+  // Dedicated pods stop one at a time, whatever their grace period is.
+  const tooLarge = dedicated === undefined ? backlogTooLarge(placement) : undefined;
+  return backupOnSameNode(placement) ?? tooLarge ?? redundant;
+}
 
 /** Names the pods that trust only a replaced CA, and what ends with them. */
 function oldCaOf({ unreported, settling }: Survey<QueueReport>, { dedicated }: ObservedDemand) {

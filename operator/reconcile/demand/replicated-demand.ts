@@ -34,8 +34,7 @@ export function replicatedQueueOf(
     if (term.backup === undefined) return eligiblePods < 2 ? noSecondPod : noBackupYet;
     if (!report.connected) return primarySilent;
     const isConfirmed = role?.term === term.number && role.isRedundant;
-    if (!isConfirmed || ended.includes("backup")) return notConfirming;
-    return observed.sharesNode ? onSameNode : confirmed;
+    return !isConfirmed || ended.includes("backup") ? notConfirming : confirmed;
   };
   return { primary, outage: undefined, redundant: redundant() };
 }
@@ -83,13 +82,6 @@ const notConfirming: ConditionValue = {
   status: "False",
   reason: "BackupNotConfirming",
   message: "The primary does not report that the backup in status.term confirms its changes.",
-};
-
-const onSameNode: ConditionValue = {
-  status: "False",
-  reason: "BackupOnSameNode",
-  message:
-    "The backup is on the primary's node. The primary is moving it to a pod on another node.",
 };
 
 const confirmed: ConditionValue = {

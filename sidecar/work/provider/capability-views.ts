@@ -72,7 +72,7 @@ function lacksPrimary(target: Target): boolean {
 
 function reasonOf(target: Target, nowMs: number): string {
   if (lacksPrimary(target) && target.reason !== "") {
-    return `the Demand ${target.demand} has no primary that responds`;
+    return `it gets no response from the primary of the Demand ${target.demand}`;
   }
   const waitMs = target.retryAtMs - nowMs;
   // A retry does not fix a contract, so the time of the next one is not shown.

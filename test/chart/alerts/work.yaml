@@ -281,6 +281,32 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 25m
 
+  - name: SpillwayQueueNodeLost fires after a minute
+    interval: 15s
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x60
+      - series: spillway_operator_queue_node_lost{namespace="shop",demand="thumbnails",job="o",instance="a"}
+        values: _x4 1x20
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+        exp_samples:
+          - labels: >-
+              ALERTS{alertname="SpillwayQueueNodeLost",alertstate="firing",severity="critical",
+              namespace="shop",demand="thumbnails"}
+            value: 1
+  - name: SpillwayQueueNodeLost is silent if the node is back within a minute
+    interval: 15s
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x60
+      - series: spillway_operator_queue_node_lost{namespace="shop",demand="thumbnails",job="o",instance="a"}
+        values: _x4 1x2 stale
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+
   - name: SpillwayItemsLost fires for the first loss of a Demand
     interval: 1m
     input_series:

@@ -37,7 +37,8 @@ beforeAll(async () => {
     ...workers.map(podOf("steady-worker.ts", ends.does)),
   ]);
   await tier.ready([...producers, ...workers]);
-  kubectl(["-n", namespace, "wait", "demand/asks", "--for=condition=Redundant", "--timeout=100s"]);
+  const hasBackup = "--for=jsonpath={.status.term.backup.pod}";
+  kubectl(["-n", namespace, "wait", "demand/asks", hasBackup, "--timeout=100s"]);
   // The first primaries hand some partitions back, which begins further terms.
   await eventually(() => metricOfReliefs("primary_partitions").every((it) => it > 300));
 });

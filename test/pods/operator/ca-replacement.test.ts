@@ -60,8 +60,12 @@ async function conditionOf(namespace: string, resource: string, type: Condition[
 }
 
 async function redundantQueue(namespace: string): Promise<void> {
-  const probe = async () => (await conditionOf(namespace, "demand/asks", "Redundant"))?.status;
-  await eventually(async () => (await probe()) === "True", { ...waiting, what: "a backup" });
+  const probe = async () => (await conditionOf(namespace, "demand/asks", "Redundant"))?.reason;
+  const withBackup: unknown[] = ["AsExpected", "BackupOnSameNode"];
+  await eventually(async () => withBackup.includes(await probe()), {
+    ...waiting,
+    what: "a backup",
+  });
 }
 
 /** A write that is repeated after a failure may have taken effect, so either status will do. */

@@ -190,6 +190,46 @@ const attempts: readonly Situation[] = [
     reproducedBy: "pods",
   },
   {
+    name: "together",
+    what: "The primary and the backup of a queue share a node, and would be lost with it.",
+    says: { condition: "Redundant=False BackupOnSameNode" },
+    next: "Start a pod on another node, and [spread the pods](install.md#your-own-programs).",
+    reproducedBy: {
+      file: "test/component/operator/controller/cache/cluster-cache.queue-risks.test.ts",
+      test: "a pair on one node is not redundant once the cluster is known to have another",
+    },
+  },
+  {
+    name: "heavy",
+    what: "The backlog is too large to be copied to a new pod within the grace period.",
+    says: { condition: "Redundant=False BacklogTooLarge" },
+    next: "Raise `terminationGracePeriodSeconds` as the message says, or start more workers.",
+    reproducedBy: {
+      file: "test/component/operator/controller/cache/cluster-cache.queue-risks.test.ts",
+      test: "a backlog that takes longer to copy than the grace period is named with the remedy",
+    },
+  },
+  {
+    name: "marooned",
+    what: "All replicas of a queue are on a node that does not respond. The queue waits, and adds fail.",
+    says: { condition: "Ready=False NodeLost", alert: "SpillwayQueueNodeLost" },
+    next: "Bring the node back. Or switch it off and run the command in the message, which loses the items.",
+    reproducedBy: {
+      file: "test/component/operator/controller/cache/cluster-cache.queue-risks.test.ts",
+      test: "a queue on a lost node names the command that ends the wait, and has a metric",
+    },
+  },
+  {
+    name: "walled",
+    what: "Sidecars cannot connect to the pod that has the queue, although it runs.",
+    says: { condition: "Degraded=True PeerPortBlocked" },
+    next: "Allow TCP port 17077 in [NetworkPolicies](security-model.md#network), and exclude it from a [service mesh](install.md#service-meshes).",
+    reproducedBy: {
+      file: "test/component/operator/controller/cache/cluster-cache.queue-risks.test.ts",
+      test: "a port is called blocked only while the operator hears the pod that has it",
+    },
+  },
+  {
     name: "no-pod-left",
     what: "No pod of a Demand runs any more, as after the end of a Job.",
     says: { condition: "Ready=False NoEligiblePod" },

@@ -152,6 +152,20 @@ test("keys are a problem only if a Demand has several queues", () => {
   expect(codes(false, false)).toEqual([]);
 });
 
+test("a blocked port is the only problem of the workers that it keeps from a queue", () => {
+  const { request, response } = demandManifest().spec.contract;
+  const idle = { name: "thumber", running: 0, slots: 1, demands: [], notDelivering: "no response" };
+  const pods = [
+    pod("worker-0", { report: report({ capabilities: [{ ...idle, request, response }] }) }),
+  ];
+  const problemsOf = (reason: string) => {
+    const demands = [demand({ conditions: [condition("Ready", "False", reason, "port 17077")] })];
+    return clusterStatus(observed({ pods, demands })).problemCodes;
+  };
+  expect(problemsOf("PeerPortBlocked")).toEqual(["CONDITION"]);
+  expect(problemsOf("NoPrimary")).toContain("NOT_DELIVERING");
+});
+
 test("a finished Job, its Demand and its idle workers are not reported as problems", () => {
   const idle = { name: "thumber", running: 0, slots: 1, demands: [], notDelivering: "no Demand" };
   const { request, response } = demandManifest().spec.contract;

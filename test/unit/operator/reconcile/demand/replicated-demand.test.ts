@@ -38,7 +38,6 @@ function decide(
     term,
     ended: [],
     eligiblePods: 2,
-    sharesNode: false,
     loss: undefined,
     ...over,
   };
@@ -63,7 +62,6 @@ test.each<[string, Partial<ObservedTerm>, SelectedPod<QueueReport>]>([
   ["False BackupNotConfirming", {}, primary({ term: 4, isRedundant: false })],
   ["False BackupNotConfirming", {}, primary({ term: 3, isRedundant: true })],
   ["False BackupNotConfirming", { ended: ["backup"] }, primary()],
-  ["False BackupOnSameNode", { sharesNode: true }, primary()],
   ["False NoPrimary", { ended: ["primary"] }, primary()],
   ["Unknown ReportsStale", {}, primary(undefined, false)],
 ])("Redundant is True only while the backup confirms: %s (%#)", (expected, over, first) => {

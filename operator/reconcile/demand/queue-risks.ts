@@ -1,0 +1,89 @@
+/** The conditions of a Demand that come from where its pods run, and from their network. */
+import type { ConditionValue } from "../conditions.ts";
+import type { ObservedTerm, Placement, SelectedPod } from "../observed.ts";
+import { formatPodNames } from "../sidecar-conditions.ts";
+
+/**
+ * A backup was filled at this rate on a busy node, where the pod requested 250m of CPU. A calm node
+ * is faster, and a pod that requests less CPU is slower.
+ */
+const copyBytesPerSecond = 10_000_000;
+/** An item's record, besides its request. */
+const itemBytes = 1_024;
+/** The time for a replacement to start on a node that has room and the image. */
+const startSeconds = 10;
+
+/**
+ * Why a queue waits whose members are all on dead nodes. Silence proves nothing, so only a person
+ * or the removal of the Node object can end that.
+ */
+export function nodeLost(
+  { namespace, members }: Placement,
+  { ended }: Pick<ObservedTerm, "ended">,
+  hasDisks: boolean,
+): ConditionValue | undefined {
+  const living = members.filter(({ role }) => !ended.includes(role));
+  if (living.length === 0 || !living.every(({ isLost }) => isLost)) return undefined;
+  const nodes = [...new Set(living.map(({ node }) => node))].join(" and ");
+  const items = members.find(({ role }) => role === "primary")?.items;
+  const count = items === undefined ? "an unknown number" : `${String(items)} as last reported`;
+  const price = hasDisks
+    ? "New pods continue it from the disks, once these can be attached"
+    : `A new queue then begins, and the unfinished items (${count}), dead items and keys are lost`;
+  const message =
+    `The queue waits and adds fail, because its only replicas are on ${nodes}, which stopped ` +
+    "responding. It continues if that ends. To stop waiting, make sure that " +
+    `no program runs on ${nodes} any more, and delete the pods by force. ${price}. The command: ` +
+    `kubectl delete pod -n ${namespace} ${living.map(({ pod }) => pod).join(" ")} ` +
+    "--grace-period=0 --force (docs/runbooks/queue-node-lost.md).";
+  return { status: "False", reason: "NodeLost", message };
+}
+
+export function backupOnSameNode({ members, sharesNode }: Placement): ConditionValue | undefined {
+  if (!sharesNode) return undefined;
+  const message =
+    `The primary and the backup are both on the node ${members[0]?.node ?? ""}. The backup moves ` +
+    "as soon as a pod on another node can take it. If it stays like this, start one there, and " +
+    "give the pods a topology spread constraint (docs/install.md#your-own-programs).";
+  return { status: "False", reason: "BackupOnSameNode", message };
+}
+
+/** Warns if a replacement is unlikely to have its replica before a stopping member is killed. */
+export function backlogTooLarge({ members }: Placement): ConditionValue | undefined {
+  const primary = members.find(({ role }) => role === "primary");
+  if (!primary?.items) return undefined;
+  const { items, bytes } = primary.backlog;
+  const copySeconds = (bytes + items * itemBytes) / copyBytesPerSecond;
+  const short = members.filter(({ graceSeconds }) => graceSeconds < startSeconds + copySeconds);
+  // A grace period that is too short for any replacement is not the backlog's fault.
+  if (short.length === 0 || copySeconds < 1) return undefined;
+  // The advice has a margin, and is rounded so that the message seldom changes.
+  const advised = 60 * Math.ceil((startSeconds + 2 * copySeconds) / 60);
+  const message =
+    `A new pod is unlikely to start and copy the backlog of pod ${primary.pod} within the grace ` +
+    `period of ${String(Math.min(...short.map((it) => it.graceSeconds)))} s. Raise ` +
+    `terminationGracePeriodSeconds of ${formatPodNames(short.map(({ pod }) => named(pod)))} to ` +
+    `${String(advised)} in their workload, or shorten the backlog with more workers.`;
+  return { status: "False", reason: "BacklogTooLarge", message };
+}
+
+/** @param queuePods the pods that have a queue of the Demand. */
+export function peerPortBlocked(
+  queuePods: readonly SelectedPod<unknown>[],
+): ConditionValue | undefined {
+  const to = queuePods.filter(({ blocked }) => blocked !== undefined);
+  const port = to[0]?.blocked?.port;
+  if (port === undefined) return undefined;
+  const from = [...new Set(to.flatMap(({ blocked }) => blocked?.from ?? []))];
+  const message =
+    `Connections from ${formatPodNames(from.map(named))} to port ${String(port)} of ` +
+    `${formatPodNames(to)} are reset or dropped, although the operator hears both sides. Allow ` +
+    "that TCP port between pods with a sidecar in your NetworkPolicies " +
+    "(docs/security-model.md#network), and exclude it from a service mesh " +
+    "(docs/install.md#service-meshes).";
+  return { status: "False", reason: "PeerPortBlocked", message };
+}
+
+function named(name: string) {
+  return { pod: { name } };
+}

@@ -1,0 +1,46 @@
+import { expect, test } from "vitest";
+import {
+  type BudgetObjects,
+  checkBudgets,
+} from "../../../../../cli/cluster/check/budget-checks.ts";
+import { withFacts } from "../../../../support/message-facts.ts";
+
+const metadata = { namespace: "shop", name: "web" };
+const selector = { matchLabels: { app: "web" } };
+const template = { metadata: { labels: { app: "web", adds: "mails" } } };
+const workload = (replicas: number) => ({ metadata, spec: { replicas, selector, template } });
+const demand = (name: string, queue = {}, adds = "mails") => ({
+  metadata: { ...metadata, name },
+  spec: { selector: { matchLabels: { adds } }, queue },
+});
+
+function check(objects: Partial<BudgetObjects>) {
+  const demands = [demand("mails"), demand("reports")];
+  return checkBudgets({ demands, workloads: [workload(2)], budgets: [], ...objects });
+}
+
+test("a workload without a budget gets one warning, with a command for its own selector", () => {
+  expect(check({})).toMatchObject([
+    { status: "warning", text: withFacts("shop/web", "mails", "--selector='app=web'") },
+  ]);
+});
+
+test.each<[string, Partial<BudgetObjects>]>([
+  ["has a budget", { budgets: [{ metadata, spec: { selector } }] }],
+  ["has a budget for all pods", { budgets: [{ metadata, spec: { selector: {} } }] }],
+  ["has one pod", { workloads: [workload(1)] }],
+  ["is not selected", { demands: [demand("mails", {}, "other")] }],
+  ["leaves the queue to dedicated pods", { demands: [demand("mails", { dedicated: {} })] }],
+  ["has no replicated queue", { demands: [demand("mails", { durability: "Memory" })] }],
+])("a workload gets no warning if it %s", (_name, objects) => {
+  expect(check(objects)).toEqual([]);
+});
+
+test("a budget of other pods or of another namespace does not count", () => {
+  const budgets = [
+    { metadata, spec: {} },
+    { metadata, spec: { selector: { matchLabels: { app: "db" } } } },
+    { metadata: { ...metadata, namespace: "other" }, spec: { selector } },
+  ];
+  expect(check({ budgets })).toHaveLength(1);
+});
