@@ -85,6 +85,17 @@ sidecar:
   logLevel: info
   # Whether sidecars also announce themselves by multicast. They always ask the operator.
   multicast: true
+  # Keys of the labels and annotations that SessionTiers and Demands may give to relief, relay and
+  # dedicated pods. Leave out labels that Services select, and annotations with which an injector
+  # runs another image.
+  allowedPodKeys:
+    - sidecar.istio.io/inject
+    - istio.io/dataplane-mode
+    - traffic.sidecar.istio.io/excludeInboundPorts
+    - traffic.sidecar.istio.io/excludeOutboundPorts
+    - linkerd.io/inject
+    - config.linkerd.io/skip-inbound-ports
+    - config.linkerd.io/skip-outbound-ports
   # Ports on which it listens in its pod.
   ports:
     # Port for other sidecars, with mutual TLS.

@@ -31,12 +31,14 @@ export const settingFormats = {
   discoveryAgentPort: matching(/^[0-9]{0,5}$/, "a port, or nothing"),
 } as const satisfies Readonly<Record<string, Format>>;
 
-/** Further keys of the ConfigMap, which describe the installation for `spillway check`. */
+/** Further keys of the ConfigMap, which describe the installation for policies and `check`. */
 export const installationFormats = {
   /** How pods get a sidecar. */
   injection: oneOf(...injectionModes),
   /** The namespaces that the operator watches, comma-separated. Empty means all. */
   watchNamespaces: matching(/^([a-z0-9-]+(,[a-z0-9-]+)*)?$/, "names of namespaces, or nothing"),
+  /** The keys of labels and annotations that the operator may add to its pods, comma-separated. */
+  allowedPodKeys: matching(/^[-\w./,]*$/, "keys of labels and annotations, or nothing"),
 } as const satisfies Readonly<Record<string, Format>>;
 
 /**

@@ -39,6 +39,7 @@ export const eventReasons = {
     "The operator evicted a relief pod that shared its node, because another node is free.",
   ReliefPodNotMoved:
     "An evicted relief pod shares a node again, so the operator has stopped moving it.",
+  WorkloadRefused: "The API server has refused the relief pods or relay pods of a SessionTier.",
   SessionsLost: "All relief pods of a SessionTier came back without their sessions.",
 } as const;
 

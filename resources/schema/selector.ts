@@ -35,11 +35,28 @@ const keyIsValid = `size(key) <= ${labelKeyFormat.maxLength} && ${matchesExpress
 
 /** A map of labels with a size limit. */
 export function labelMap(description: string, maxProperties = 16) {
+  return keyedMap(labelValue, { description, maxProperties, noun: "labels" });
+}
+
+/** A map of annotations with a size limit. Their keys are those of labels. */
+export function annotationMap(description: string) {
+  const value = z.string().max(1_024).meta({ description: "An annotation's value." });
+  return keyedMap(value, { description, maxProperties: 16, noun: "annotations" });
+}
+
+function keyedMap(
+  value: z.ZodType<string, string>,
+  {
+    description,
+    maxProperties,
+    noun,
+  }: { description: string; maxProperties: number; noun: string },
+) {
   return z
-    .record(labelKey, labelValue)
+    .record(labelKey, value)
     .refine(
-      (labels) => Object.keys(labels).length <= maxProperties,
-      refusedWith(tooMany(maxProperties, "labels")),
+      (entries) => Object.keys(entries).length <= maxProperties,
+      refusedWith(tooMany(maxProperties, noun)),
     )
     .meta({
       description,

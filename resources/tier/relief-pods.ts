@@ -7,7 +7,7 @@
 import { z } from "zod";
 import { cpuFormat, millicores, quantityField, quantityFormat } from "../schema/quantity.ts";
 import { celRule, refusedWith, type RuleMessage } from "../schema/rule.ts";
-import { labelKeyFormat, labelMap, labelValueFormat } from "../schema/selector.ts";
+import { annotationMap, labelKeyFormat, labelMap, labelValueFormat } from "../schema/selector.ts";
 import { quantityBytes } from "../settings/index.ts";
 import {
   dnsName,
@@ -139,9 +139,25 @@ const pullSecret = z
   .strictObject({ name: formattedField(objectName, { description: "Name of the Secret." }) })
   .meta({ description: "A Secret in the same namespace." });
 
+const ownPrefix = "spillway.dev/";
+
+const ownKey = {
+  problem: `has a label or an annotation of ${ownPrefix}`,
+  remedy: "Remove it. Only the operator sets those.",
+};
+
+const hasNoOwnKey = (field: string) =>
+  `(!has(self.${field}) || self.${field}.all(key, !key.startsWith('${ownPrefix}')))`;
+
+const allowedKeys = "Each key must be in the chart's value `sidecar.allowedPodKeys`.";
+
 const podOptions = (words: PodDescriptions) =>
   z
     .strictObject({
+      labels: labelMap(
+        `More labels of the pods. ${allowedKeys} Do not use those that your Services or PodDisruptionBudgets select.`,
+      ).optional(),
+      annotations: annotationMap(`More annotations of the pods. ${allowedKeys}`).optional(),
       resources: resources(words).optional(),
       priorityClassName: formattedField(objectName, {
         description: "PriorityClass of the pods. Absent: the cluster's default.",
@@ -157,8 +173,16 @@ const podOptions = (words: PodDescriptions) =>
         description: "Secrets for pulling the sidecar's image.",
       }),
     })
+    .refine(
+      (it) =>
+        !Object.keys({ ...it.labels, ...it.annotations }).some((key) => key.startsWith(ownPrefix)),
+      refusedWith(ownKey),
+    )
     .meta({
-      description: `Where the ${words.pods} run, and what they reserve. A change replaces them one at a time. \`spillway up\` ignores it.`,
+      description: `Where the ${words.pods} run, what they reserve, and their metadata. A change replaces them one at a time. \`spillway up\` ignores it.`,
+      "x-kubernetes-validations": [
+        celRule(`${hasNoOwnKey("labels")} && ${hasNoOwnKey("annotations")}`, ownKey),
+      ],
     });
 
 export const reliefPods = podOptions({

@@ -107,6 +107,8 @@ const fullTier = tierManifest(({ spec }) => {
   spec.front.selector.matchExpressions = conditions;
   const pods = {
     resources: { requests: { cpu: "1", memory: "1Gi" }, limits: { cpu: "2", memory: "16Gi" } },
+    labels: { team: "shop" },
+    annotations: { "linkerd.io/inject": "disabled" },
     priorityClassName: "high",
     nodeSelector: { pool: "sessions" },
     tolerations: [{ key: "pool", value: "sessions", effect: "NoExecute", tolerationSeconds: 5 }],

@@ -5,11 +5,13 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { parse, parseAllDocuments } from "yaml";
 import { settingFormats } from "../../operator/injection/index.ts";
 import { resourcePlurals } from "../../resources/index.ts";
+import { blocksUnder } from "../chart/helm/page-commands.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings } from "../support/injection-settings.ts";
-import { type Json, tierManifest } from "../support/manifests.ts";
+import { demandManifest, type Json, tierManifest } from "../support/manifests.ts";
 import { repository } from "../support/running-folder.ts";
 import { situations } from "../support/situations/index.ts";
 import {
@@ -57,7 +59,10 @@ beforeAll(async () => {
     apiVersion: "v1",
     kind: "ConfigMap",
     metadata: { name: "spillway-injection" },
-    data: Object.fromEntries(data),
+    data: {
+      ...Object.fromEntries(data),
+      allowedPodKeys: "sidecar.istio.io/inject,linkerd.io/inject",
+    },
   });
   // The first node is so much emptier that the scheduler would give it every pod.
   await addNode("node-1", { cpu: "64", memory: "256Gi", pods: "110" });
@@ -119,6 +124,45 @@ test.each([
 ])("relief pods spread over three nodes: $name", async ({ name, zones }) => {
   await inZones(...zones);
   expect(nodesOf(await scheduledTier(name))).toEqual(nodes);
+});
+
+test("the install page's workloads spread, and check prints a budget if theirs is missing", async () => {
+  const { admin } = cluster;
+  const apply = (items: readonly unknown[]) =>
+    admin.kubectl(["apply", "-n", "own", "-f", "-"], { apiVersion: "v1", kind: "List", items });
+  await cluster.addNamespace("own");
+  const [text = ""] = blocksUnder("docs/install.md", "Your own programs", "yaml");
+  const demand = demandManifest((it) => (it.spec.selector = { matchLabels: { app: "producer" } }));
+  await apply([
+    ...parseAllDocuments(text.replaceAll("REGISTRY", "a.test")).map((it) => it.toJS()),
+    demand,
+  ]);
+  await eventually(async () => {
+    const { items }: Json = await admin.api.get(
+      "/api/v1/namespaces/own/pods?labelSelector=app=producer",
+    );
+    return nodesOf(items).every(Boolean) && new Set(nodesOf(items)).size === 2;
+  });
+  const printed = async () =>
+    /kubectl (create podd.*)/.exec(await spillway(admin, "check", "-n", "own"))?.[1];
+  expect(await printed()).toBeUndefined();
+  await admin.kubectl(["delete", "poddisruptionbudget", "producer", "-n", "own"]);
+  await admin.kubectl((await printed())?.replaceAll("'", "").split(" ") ?? []);
+  expect(await printed()).toBeUndefined();
+  await admin.kubectl(["delete", "deployments,demands", "--all", "-n", "own"]);
+});
+
+test("a tier's pods get the labels and annotations that the chart allows, and others are reported", async () => {
+  const { pods } = parse(blocksUnder("docs/install.md", "Service meshes", "yaml")[1] ?? "").spec
+    .relief;
+  expect((await scheduledTier("meshed", { pods }))[0].metadata).toMatchObject(pods);
+  const change = { spec: { relief: { pods: { labels: { app: "web" } } } } };
+  const { name } = tierManifest().metadata;
+  await cluster.admin.api.merge(`${collection("meshed", "sessiontiers")}/${name}`, change);
+  const refusals = "/api/v1/namespaces/meshed/events?fieldSelector=reason=WorkloadRefused";
+  await eventually(async () =>
+    JSON.stringify(await cluster.admin.api.get(refusals)).includes("allowedPodKeys"),
+  );
 });
 
 test("a tier sets its pods' placement, resource requests and image pull options", async () => {

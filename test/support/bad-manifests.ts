@@ -503,6 +503,13 @@ const sessionTiers: readonly BadManifest[] = [
       server: `spec.relief.pods.priorityClassName: Invalid value: "system-node-critical": is reserved for the cluster's own pods. Name a PriorityClass that does not begin with system-.`,
     },
     {
+      name: "relief pods with a label of the operator",
+      pods: { labels: { "spillway.dev/queue": "mails" } },
+      up: "spec.relief.pods has a label or an annotation of spillway.dev/. Remove it. Only the operator sets those.",
+      server:
+        "spec.relief.pods: Invalid value: has a label or an annotation of spillway.dev/. Remove it. Only the operator sets those.",
+    },
+    {
       name: "relief pods that request more than their limit",
       pods: { resources: { requests: { cpu: "0.5" }, limits: { cpu: "499m" } } },
       up: "spec.relief.pods.resources requests more cpu than its limit. Lower requests.cpu or raise limits.cpu.",

@@ -95,6 +95,27 @@ const sidecar = group(
         default: true,
       },
     ),
+    allowedPodKeys: z
+      .array(
+        z
+          .string()
+          .max(317)
+          .regex(/^[-\w./]+$/),
+      )
+      .max(64)
+      .default([
+        "sidecar.istio.io/inject",
+        "istio.io/dataplane-mode",
+        "traffic.sidecar.istio.io/excludeInboundPorts",
+        "traffic.sidecar.istio.io/excludeOutboundPorts",
+        "linkerd.io/inject",
+        "config.linkerd.io/skip-inbound-ports",
+        "config.linkerd.io/skip-outbound-ports",
+      ])
+      .meta({
+        description:
+          "Keys of the labels and annotations that SessionTiers and Demands may give to relief, relay and dedicated pods. Leave out labels that Services select, and annotations with which an injector runs another image.",
+      }),
     ports: group("Ports on which it listens in its pod.", {
       peer: port(17_077, "Port for other sidecars, with mutual TLS."),
       admin: port(17_078, "Port for `/healthz`, `/readyz` and `/metrics`."),

@@ -22,6 +22,7 @@ data:
   opsPort: {{ $sidecar.ports.ops | quote }}
   multicast: {{ $sidecar.multicast | quote }}
   discoveryAgentPort: {{ ternary .Values.discoveryAgent.port "" .Values.discoveryAgent.enabled | quote }}
+  allowedPodKeys: {{ join "," $sidecar.allowedPodKeys | quote }}
   # For `spillway check`.
   injection: {{ include "spillway.injectionMode" . }}
   watchNamespaces: {{ join "," .Values.watchNamespaces | quote }}

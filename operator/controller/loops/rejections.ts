@@ -21,6 +21,11 @@ export function isTerminal(error: unknown): boolean {
   return error instanceof ApiError && terminalCodes.has(error.code);
 }
 
+/** Whether retrying a request is useless until somebody changes something. */
+export function isLasting(error: unknown): error is ApiError {
+  return error instanceof ApiError && lastingCodes.has(error.code);
+}
+
 export interface SlowRetryOptions {
   /** The kind in the log, such as the controller's name. */
   readonly kind: string;
@@ -42,7 +47,7 @@ export function withSlowRetry(
       return await reconcile(key, context);
     } catch (error) {
       if (error instanceof LaterError) return { requeueAfterMs: error.afterMs };
-      if (!(error instanceof ApiError) || !lastingCodes.has(error.code)) throw error;
+      if (!isLasting(error)) throw error;
       errorLog.report({
         level: "error",
         kind,

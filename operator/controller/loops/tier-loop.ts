@@ -7,6 +7,7 @@ import { type CachedPod, pods as podType, reliefTierOf } from "../cache/cluster-
 import type { LossGauges } from "./loss-gauges.ts";
 import { servedTierOf } from "../cache/pod-view.ts";
 import type { Workloads } from "../cache/workloads.ts";
+import { isLasting } from "./rejections.ts";
 import type { ReliefMover } from "./relief-mover.ts";
 import { requeue, isReconcilePaused, type LoopComponents, recordEvents } from "./resource-loop.ts";
 import { servedTiers, stuckPodsOf } from "./served-kinds.ts";
@@ -41,7 +42,7 @@ export class TierLoop {
 
   /** @throws {ApiError} if a request fails. The key is then retried. */
   async reconcile(key: string, context: ReconcileContext): Promise<ReconcileResult> {
-    const { cluster, workloads, mover } = this.#components;
+    const { cluster, workloads, mover, recorder } = this.#components;
     // Read the time first, so that a pod that the status does not call stuck yet causes a requeue.
     const nowMs = cluster.nowMs();
     const result = await this.#served.reconcile(key, context);
@@ -51,7 +52,13 @@ export class TierLoop {
     if (isReconcilePaused(tier.metadata)) return result;
     const { replace, changesAfterMs } = stuckPodsOf(cluster, tier, nowMs);
     if (replace !== undefined) await this.#replace(tier, replace);
-    const setResult = await workloads.reconcileTier(tier);
+    const setResult = await workloads.reconcileTier(tier).catch((error: unknown) => {
+      if (isLasting(error)) {
+        const note = `The operator cannot write the pods of this tier: ${error.message}`;
+        recordEvents(recorder, tier, [{ type: "Warning", reason: "WorkloadRefused", note }]);
+      }
+      throw error;
+    });
     const afterMs = [result, setResult].map((it) => it.requeueAfterMs ?? Infinity);
     const searchAfterMs = (await mover?.reconcile(tier, context.signal)) ?? Infinity;
     return requeue(...afterMs, changesAfterMs, searchAfterMs);

@@ -12,6 +12,7 @@ import {
   type OperatorIdentity,
   unscaledNamespaces,
 } from "../../manifests/index.ts";
+import { keyPrefix } from "../metadata-keys.ts";
 import { literal } from "../template/cel.ts";
 import { dedicatedObjects } from "../workloads/dedicated-set.ts";
 import { at, isObject, type Json, type JsonObject, listAt } from "../json.ts";
@@ -165,9 +166,12 @@ function matchesSamples(target: string, all: readonly Json[], old?: string): str
 function fieldsMatchSamples(target: string, all: readonly JsonObject[], old?: string): string {
   const names = [...new Set(all.flatMap((it) => Object.keys(it)))];
   const isMap = /(labels|annotations)'\]$/i.test(target);
+  // Only the template of the pods has such a map. The samples' own keys are still checked below.
+  const isMetadata = /\['(labels|annotations)'\]$/.test(target);
   const allowed = [
     `k in [${names.map(literal).join(", ")}]`,
     ...(isMap ? [] : ["k in variables.free", `o[?k] == variables.defaults[?k]`]),
+    ...(isMetadata ? ["k in variables.podKeys"] : []),
     ...(old === undefined ? [] : [`o[?k] == ${old}[?k]`]),
   ];
   const fields = names
@@ -215,6 +219,13 @@ const schedulingIsAllowed = [
   podField("tolerations", "v.all(t, 'key' in t && t['key'] != '')"),
 ].join(" && ");
 
+/**
+ * CEL: the keys of the labels and annotations that an owner may add to its pods. An administrator
+ * lists them, because a label can attract the traffic of a Service, and an annotation can make
+ * another injector run any image.
+ */
+const allowedPodKeys = `params.data[?'allowedPodKeys'].orValue('').split(',').filter(k, !k.startsWith('${keyPrefix}'))`;
+
 /** A kind that the operator may write only as its samples have it. */
 interface SampledKind {
   readonly policy: string;
@@ -243,6 +254,7 @@ function sampledPolicy(kind: SampledKind, operator: OperatorIdentity): Manifest[
     variables: [
       { name: "tier", expression: `${owner}.orValue('')` },
       { name: "free", expression: JSON.stringify(freeFields) },
+      { name: "podKeys", expression: allowedPodKeys },
       { name: "defaults", expression: `{${added.join(", ")}}` },
       { name: "old", expression: "oldObject == null ? dyn({}) : dyn(oldObject.spec)" },
     ],
@@ -256,6 +268,7 @@ function sampledPolicy(kind: SampledKind, operator: OperatorIdentity): Manifest[
 function onlyTheSidecar(kind: string, label: string): string {
   return (
     `a ${kind} of the operator may run only the sidecar with the settings of the chart. ` +
+    "Further labels and annotations of its pods must be in the chart's value sidecar.allowedPodKeys. " +
     `If a webhook or policy changes ${kind}s, exclude those with the label ${label} or ${labels.queue}`
   );
 }

@@ -158,9 +158,17 @@ export function podTemplate(role: PodRole, settings: InjectionSettings): Json {
   });
   return {
     metadata: {
-      labels: { ...role.roleLabels, [labels.injected]: "true", [labels.inject]: "false" },
+      labels: {
+        ...role.options?.labels,
+        ...role.roleLabels,
+        [labels.injected]: "true",
+        [labels.inject]: "false",
+      },
       // Includes the session volume: the budget blocks eviction until all other pods are in sync.
-      annotations: { [safeToEvict]: emptyDirNames(volumes).join(",") },
+      annotations: {
+        ...role.options?.annotations,
+        [safeToEvict]: emptyDirNames(volumes).join(","),
+      },
     },
     spec: {
       ...(isObject(spec) ? spec : {}),

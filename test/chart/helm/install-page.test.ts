@@ -2,11 +2,12 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { beforeAll, describe, expect, test } from "vitest";
+import { parse } from "yaml";
 import type { Json } from "../../support/manifests.ts";
 import { packageVersion } from "../../../runtime/process/package-version.ts";
 import { top } from "../../tidy/tree.ts";
 import { idOf, objectsOf, tryHelm } from "./helm.ts";
-import { commandsUnder } from "./page-commands.ts";
+import { blocksUnder, commandsUnder } from "./page-commands.ts";
 
 const page = "docs/install.md";
 
@@ -88,4 +89,19 @@ test("the advice for GitOps names each field that the operator writes in objects
   for (const field of ["trustBundle", "operatorVersion", "caBundle", "replicas"]) {
     expect(advice).toContain(field);
   }
+});
+
+test("the advice for service meshes has the chart's ports, and only keys that it allows", () => {
+  const { sidecar, operator, discoveryAgent } = parse(
+    readFileSync(`${top}/helm/spillway/values.yaml`, "utf8"),
+  );
+  const [{ annotations }, tier] = blocksUnder(page, "Service meshes", "yaml").map((it) =>
+    parse(it),
+  );
+  const inbound = [sidecar.ports.peer, sidecar.ports.admin].join();
+  const outbound = [sidecar.ports.peer, operator.ports.control, discoveryAgent.port].join();
+  expect(Object.values(annotations)).toEqual([inbound, outbound, inbound, outbound]);
+  const { pods } = tier.spec.relief;
+  const keys = Object.keys({ ...annotations, ...pods.labels, ...pods.annotations });
+  expect(sidecar.allowedPodKeys).toEqual(expect.arrayContaining(keys));
 });

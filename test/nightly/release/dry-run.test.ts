@@ -10,10 +10,12 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import manifest from "../../../package.json" with { type: "json" };
 import { libraryNodeVersion } from "../../../runtime/process/node-version.ts";
 import { releaseFiles } from "../../../tools/release/parts.ts";
+import { blocksUnder } from "../../chart/helm/page-commands.ts";
 import { followPage, installStep, runIn, type Terminal } from "../../support/page-reader.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 import { removeNodeFolder, StandaloneNodes } from "../../support/standalone-nodes.ts";
 import { makeUsersHome, usersTerminal } from "../../support/users-terminal.ts";
+import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 
 const timeout = 600_000;
@@ -94,6 +96,23 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
       await followPage(path, user);
     },
   );
+
+  test("let the user build the image of docs/install.md", { timeout }, async () => {
+    const user = terminal();
+    const [producer, worker] = blocksOf(readFileSync(join(top, "README.md"), "utf8")).filter(
+      ({ language }) => language === "ts",
+    );
+    writeFileSync(join(user.folder, "producer.ts"), producer?.text ?? "");
+    writeFileSync(join(user.folder, "worker.ts"), worker?.text ?? "");
+    // No base image can be pulled here, so the steps run in a folder.
+    const [dockerfile = ""] = blocksUnder("docs/install.md", "Your own programs", "dockerfile");
+    const steps = [...dockerfile.matchAll(/^(COPY|RUN) (.*)$/gm)].map(([, verb, rest]) =>
+      verb === "COPY" ? `(cd .. && cp ${rest}app)` : rest,
+    );
+    const loads = `node --check worker.ts && node -e 'import("spillway").then((it) => console.log(it.Demand.name))'`;
+    const script = [`cp ${library} . && mkdir app && cd app`, ...steps, loads].join(" && ");
+    expect(await runIn(user, script)).toMatch(/^Demand$/m);
+  });
 
   test.for(["24", "22"])(
     "let the user follow docs/testing.md on Node %s",

@@ -301,8 +301,36 @@ spec:
                               message: is malformed. Write an address such as http://sign-in.accounts/session.
                     pods:
                       type: object
-                      description: Where the relief pods run, and what they reserve. A change replaces them one at a time. `spillway up` ignores it.
+                      description: Where the relief pods run, what they reserve, and their metadata. A change replaces them one at a time. `spillway up` ignores it.
+                      x-kubernetes-validations:
+                        - rule: (!has(self.labels) || self.labels.all(key, !key.startsWith('spillway.dev/'))) && (!has(self.annotations) || self.annotations.all(key, !key.startsWith('spillway.dev/')))
+                          message: has a label or an annotation of spillway.dev/. Remove it. Only the operator sets those.
                       properties:
+                        labels:
+                          type: object
+                          description: More labels of the pods. Each key must be in the chart's value `sidecar.allowedPodKeys`. Do not use those that your Services or PodDisruptionBudgets select.
+                          maxProperties: 16
+                          x-kubernetes-validations:
+                            - rule: self.all(key, size(key) <= 317 && key.matches(r'^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                              message: "has an invalid name (allowed: a label's key such as app or example.com/tier). Rename it."
+                          additionalProperties:
+                            type: string
+                            maxLength: 63
+                            description: A label's value.
+                            x-kubernetes-validations:
+                              - rule: self.matches(r'^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                                message: "is malformed. Write a label's value such as web: at most 63 letters, digits, dots, hyphens and underscores."
+                        annotations:
+                          type: object
+                          description: More annotations of the pods. Each key must be in the chart's value `sidecar.allowedPodKeys`.
+                          maxProperties: 16
+                          x-kubernetes-validations:
+                            - rule: self.all(key, size(key) <= 317 && key.matches(r'^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                              message: "has an invalid name (allowed: a label's key such as app or example.com/tier). Rename it."
+                          additionalProperties:
+                            type: string
+                            maxLength: 1024
+                            description: An annotation's value.
                         resources:
                           type: object
                           description: Requests and limits of the container.

@@ -24,6 +24,7 @@ data:
   opsPort: "17080"
   multicast: "false"
   discoveryAgentPort: "18081"
+  allowedPodKeys: sidecar.istio.io/inject,istio.io/dataplane-mode,traffic.sidecar.istio.io/excludeInboundPorts,traffic.sidecar.istio.io/excludeOutboundPorts,linkerd.io/inject,config.linkerd.io/skip-inbound-ports,config.linkerd.io/skip-outbound-ports
   injection: policy
   watchNamespaces: ""
 ---

@@ -72,6 +72,7 @@ data:
   opsPort: "17080"
   multicast: "true"
   discoveryAgentPort: ""
+  allowedPodKeys: sidecar.istio.io/inject,istio.io/dataplane-mode,traffic.sidecar.istio.io/excludeInboundPorts,traffic.sidecar.istio.io/excludeOutboundPorts,linkerd.io/inject,config.linkerd.io/skip-inbound-ports,config.linkerd.io/skip-outbound-ports
   injection: policy
   watchNamespaces: shop,bakery
 ---

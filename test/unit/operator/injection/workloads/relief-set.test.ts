@@ -77,6 +77,18 @@ test("relay pods run where relief pods may, and reserve no memory for sessions",
   });
 });
 
+test("relief pods and relay pods get the tier's metadata, which no selector contains", () => {
+  const podOptions = { labels: { team: "shop" }, annotations: { "linkerd.io/inject": "disabled" } };
+  const workloads = [
+    reliefObjects({ ...tier, podOptions }, injectionSettings)[0],
+    relayDeployment({ ...tier, podOptions, replicas: 2 }, injectionSettings),
+  ];
+  for (const { spec } of workloads) {
+    expect(at(spec, ["template", "metadata"])).toMatchObject(podOptions);
+    expect(at(spec, ["selector", "matchLabels", "team"])).toBeUndefined();
+  }
+});
+
 test("relay pods have their own disruption budget, separate from that of the relief pods", () => {
   const relayed = { ...tier, replicas: 2 };
   const { spec } = relayDeployment(relayed, injectionSettings);
