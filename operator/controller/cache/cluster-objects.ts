@@ -2,7 +2,12 @@
  * Pods and ConfigMaps in the informer caches. They are reduced to the fields that are read, so that
  * the operator's memory does not depend on what others write into them.
  */
-import { isOnLostNode, labels as ownLabels, podDeletionCost, workloadOf } from "../../manifests/index.ts";
+import {
+  isOnLostNode,
+  labels as ownLabels,
+  podDeletionCost,
+  workloadOf,
+} from "../../manifests/index.ts";
 import { type ApiObject, type ResourceType, resourceType } from "../../kubernetes/index.ts";
 import { type InjectedTrust, injectedTrust } from "../trust/injected-trust.ts";
 import { slimMetadata } from "./slim-metadata.ts";

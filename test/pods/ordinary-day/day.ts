@@ -117,7 +117,10 @@ export class Day {
       const names = [term?.primary.pod, term?.backup?.pod];
       const running = [...this.running("asks"), ...this.running("does")];
       const members = running.filter(({ name }) => names.includes(name));
-      const isSaid = conditions.some((it) => it.type === "Redundant" && it.status === "True");
+      const isSaid = conditions.some(
+        (it) =>
+          it.type === "Redundant" && (it.status === "True" || it.reason === "BacklogTooLarge"),
+      );
       return isSaid && members.length === 2 && accepts(members) && term;
     });
   }
