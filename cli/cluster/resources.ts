@@ -78,7 +78,12 @@ export interface OwnResource extends ApiObject {
   /** Only a Demand or a Capability has these fields. */
   readonly spec?: {
     readonly selector?: Selector;
-    readonly queue?: { readonly durability?: string; readonly dedicated?: object };
+    readonly contract?: Readonly<Partial<Record<"json" | "request" | "response", string>>>;
+    readonly queue?: {
+      readonly durability?: string;
+      readonly dedicated?: object;
+      readonly standbys?: boolean;
+    };
     readonly scale?: {
       readonly targetRef?: { readonly kind: string; readonly name: string };
       readonly minReplicas?: number;

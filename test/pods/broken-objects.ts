@@ -147,7 +147,7 @@ export const firstObjects: readonly object[] = [
   ...both("overflowing", { queue: { ...ownQueue, maxItems: 1 }, ...held }),
   ...both("filling", { queue: { ...ownQueue, maxItems: 10 }, ...held }),
   ...both("halted", { paused: true }),
-  ...both("alone", { queue: { durability: "Replicated" } }),
+  ...both("alone", { queue: { durability: "Replicated", standbys: false } }),
   { ...demand("left-alone"), metadata: { name: "left-alone", ...pausing } },
   ...both("unlike", {}, { contract: contractOf("unlike", "int32 text = 1;") }),
   demand("undescribed", {

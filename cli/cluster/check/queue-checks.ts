@@ -20,6 +20,8 @@ type KindedWorkload = Workload & { readonly kind: "Deployment" | "StatefulSet" }
 
 const maxListed = 5;
 
+const keepAnotherPod = "Run a worker that can stand by, or use queue.dedicated";
+
 /**
  * Returns at most one line for each durability. `Memory` gets none: whoever chooses it accepts that
  * a queue ends with its pod.
@@ -34,7 +36,8 @@ export function checkQueues(objects: QueueObjects): CheckLine[] {
   const replicated: string[] = [];
   const onDisk: string[] = [];
   for (const demand of objects.demands) {
-    const { selector, queue: { durability = "Replicated", dedicated } = {} } = demand.spec ?? {};
+    const { selector, queue } = demand.spec ?? {};
+    const { durability = "Replicated", dedicated, standbys = true } = queue ?? {};
     if (selector === undefined || dedicated !== undefined || durability === "Memory") continue;
     const namespace = namespaceOf(demand);
     const name = `${namespace}/${demand.metadata.name}`;
@@ -49,11 +52,16 @@ export function checkQueues(objects: QueueObjects): CheckLine[] {
     const selected = (workloads.get(namespace) ?? []).filter(({ spec }) =>
       selects(selector, spec?.template?.metadata?.labels ?? {}),
     );
-    const cause = whyAllPodsEnd(pods, selected, objects.capabilities);
+    const workers = objects.capabilities.filter((it) => routeOf(it) === routeOf(demand));
+    const others = (running.get(namespace) ?? []).filter((it) => !pods.includes(it));
+    if (standbys && workers.some((it) => mayStandBy(it, others, selected))) continue;
+    // The operator keeps the last pod of a target that works for the queue itself.
+    const scalers = objects.capabilities.filter((it) => !workers.includes(it));
+    const cause = whyAllPodsEnd(pods, selected, scalers);
     if (cause !== undefined) replicated.push(`${name} (${cause})`);
   }
   return [
-    ...warning(replicated, "all their pods are gone at once", "Use queue.dedicated"),
+    ...warning(replicated, "all their pods are gone at once", keepAnotherPod),
     ...warning(onDisk, "a pod ends with its disk", `Set the annotation ${annotations.stateVolume}`),
   ];
 }
@@ -66,6 +74,25 @@ function warning(found: readonly string[], when: string, remedy: string): CheckL
     `${found.slice(0, maxListed).join(", ")}${more}. ${remedy}, unless the programs wait for ` +
     "their results. See docs/queues.md.";
   return [{ status: "warning", subject: "queues", text }];
+}
+
+/** Whether a Capability has a worker that outlives the producers, or the operator can start one. */
+function mayStandBy(
+  { spec: { selector, scale } = {} }: OwnResource,
+  otherPods: readonly Pod[],
+  producers: readonly KindedWorkload[],
+): boolean {
+  const isTarget = ({ kind, metadata }: KindedWorkload): boolean =>
+    kind === scale?.targetRef?.kind && metadata.name === scale.targetRef.name;
+  const isWorker = (pod: Pod): boolean =>
+    selector !== undefined &&
+    selects(selector, pod.metadata.labels ?? {}) &&
+    !isOwnedBy(pod, "Job");
+  return (scale !== undefined && !producers.some(isTarget)) || otherPods.some(isWorker);
+}
+
+function routeOf({ metadata, spec: { contract } = {} }: OwnResource): string {
+  return [metadata.namespace, contract?.json, contract?.request, contract?.response].join();
 }
 
 /** One lasting pod of another workload is enough, because it can be the backup. */

@@ -125,6 +125,10 @@ function kept(): { readonly incarnation: number; readonly token: string } {
 
 test("a killed sidecar restarts with a newer incarnation and the same socket and token", async () => {
   const before = kept();
+  await eventually(() => demandOf(asks)?.replication?.isRedundant, {
+    ...waiting,
+    what: "a backup",
+  });
   const ticket = send(namespace);
   const pod = readPod(asks);
   const { containerID = "", restartCount } = containerOf(pod, sidecarName);
@@ -142,14 +146,13 @@ test("a killed sidecar restarts with a newer incarnation and the same socket and
   const after = kept();
   expect(after.incarnation).toBeGreaterThan(before.incarnation);
   expect(after.token).toBe(before.token);
-  // The primary had no backup, so its item is lost, and the ticket never names another one.
-  // The response is QUEUE_AWAY until the operator has begun the next queue.
+  // A worker was the backup. The response is QUEUE_AWAY until it has taken over.
   const answer = await eventually(() => {
     const told = answerAbout(ticket);
     expect(told).not.toMatchObject({ code: "QUEUE_AWAY" });
     return told;
   }, waiting);
-  expect(answer).toMatchObject({ code: "QUEUE_LOST" });
+  expect(answer).toMatchObject({ ticket });
   expect(containerOf(readPod(asks), "app-0").restartCount, "the application goes on").toBe(0);
   expect(spillway(["send", "-n", namespace, "asks", "{}", "--wait"])).toContain("done");
 });

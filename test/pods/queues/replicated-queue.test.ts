@@ -270,7 +270,7 @@ function expectPromises(history: History): void {
   expect(excessGrants(history, lower), "grants above 3/4 of the rate").not.toEqual([]);
 }
 
-describe("without a queue section", () => {
+describe("without standbys", () => {
   const small = "replicated-stops";
   const pods = new Producers(small);
   const run = (...args: string[]) => kubectlAside(["-n", small, ...args], waiting);
@@ -313,7 +313,8 @@ describe("without a queue section", () => {
   beforeAll(async () => {
     optedInNamespace(small);
     applyPrograms(small);
-    applyRoute(small, { desiredProviders: 1 });
+    // A standby would keep the queue open. test/pods/ordinary-day has that case.
+    applyRoute(small, { desiredProviders: 1, queue: { standbys: false } });
     apply(small, [asksDeployment(2)]);
     rolledOut(small, ["asks"]);
     await eventually(async () => (await readStatus(small)).term?.backup !== undefined, waiting);

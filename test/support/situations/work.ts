@@ -173,7 +173,7 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "forgetful",
-    what: "Unfinished items were lost: a sidecar crashed, a node was lost, or all pods of the Demand ended, as with a Job or `strategy: Recreate`.",
+    what: "Unfinished items were lost: a sidecar crashed, a node was lost, or all producers ended while no worker stood by.",
     says: { status: ["ITEMS_LOST", "as last reported"], alert: "SpillwayItemsLost" },
     next: "Add the items again. [queues.md](queues.md) says how to keep them next time.",
     reproducedBy: "folder",
@@ -186,7 +186,7 @@ const attempts: readonly Situation[] = [
       status: ["CONDITION", "would lose data if a pod were lost"],
       alert: "SpillwayQueueNotRedundant",
     },
-    next: "Start a second pod of the Demand. If there is one, check whether the pods can reach each other, and whether their sidecars have free memory.",
+    next: "Start a worker, or a second pod of the Demand. If there is one, check whether the pods can reach each other, and whether their sidecars have free memory.",
     reproducedBy: "pods",
   },
   {
@@ -231,7 +231,7 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "no-pod-left",
-    what: "No pod of a Demand runs any more, as after the end of a Job.",
+    what: "No producer and no worker of a Demand runs any more, as after the end of a Job.",
     says: { condition: "Ready=False NoEligiblePod" },
     next: "The next pod begins a new queue. With `queue.dedicated`, the queue outlives its producers.",
     reproducedBy: {

@@ -20,7 +20,7 @@ const scaled = (minReplicas: number) => [
 ];
 
 function check(objects: Partial<QueueObjects>, queue = {}, app = "web") {
-  const spec = { selector: { matchLabels: { app } }, queue };
+  const spec = { contract: { json: "mail" }, selector: { matchLabels: { app } }, queue };
   const demands = [{ metadata: { ...metadata, name: "mails" }, spec }];
   const pods = [pod("ReplicaSet", "web-5d")];
   const none = { capabilities: [], deployments: [], statefulSets: [] };
@@ -44,6 +44,23 @@ test.each<[string, Partial<QueueObjects>]>([
   expect(check(objects, {}, "other")).toEqual([]);
   const pods = [...(objects.pods ?? []), pod("ReplicaSet", "web-canary-5d")];
   expect(check({ ...objects, pods })).toEqual([]);
+});
+
+test("producers that all end get no warning if a worker can stand by", () => {
+  const [contract, selector] = [{ json: "mail" }, { matchLabels: { app: "mailer" } }];
+  const deployments = workload({ replicas: 3, strategy: { type: "Recreate" } });
+  const capabilities = [{ metadata, spec: { contract, selector } }];
+  const mailer = {
+    ...pod("ReplicaSet", "mailer-5d"),
+    metadata: { ...metadata, labels: selector.matchLabels },
+  };
+  const running = { deployments, capabilities, pods: [pod("ReplicaSet", "web-5d"), mailer] };
+  expect(check(running)).toEqual([]);
+  expect(check(running, { standbys: false })).toHaveLength(1);
+  expect(check({ deployments, capabilities }), "no worker runs").toHaveLength(1);
+  const scale = { targetRef: { kind: "Deployment", name: "mailer" } };
+  const scaling = [{ metadata, spec: { contract, selector, scale } }];
+  expect(check({ deployments, capabilities: scaling })).toEqual([]);
 });
 
 test("workloads that always have a pod get no warning", () => {
