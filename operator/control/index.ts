@@ -31,8 +31,8 @@ export {
   retainedTier,
   noDescriptors,
   sharedTier,
-  standbyDemand,
 } from "./config/desired-resource.ts";
+export { standbyDemand } from "./config/standby-demand.ts";
 export type {
   DescriptorSetBytes,
   DesiredCapability,

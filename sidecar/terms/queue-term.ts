@@ -6,6 +6,7 @@
  * tell pods of it only afterwards. Everything rests on that: no two terms have the same number.
  */
 import type { Incarnation, NodeId } from "../../runtime/pure/ports.ts";
+import { tierOf } from "./members.ts";
 
 /** One start of a pod's sidecar. */
 export interface Member {
@@ -112,27 +113,6 @@ export function isLaterTerm(one: TermId, other: TermId | undefined): boolean {
 
 export function isSameMember(one: Member | undefined, other: Member | undefined): boolean {
   return one?.nodeId === other?.nodeId && one?.incarnation === other?.incarnation;
-}
-
-/** Whether the term names the pod, in any incarnation. */
-export function isMemberOf({ primary, backup }: Term, { nodeId }: Pick<Member, "nodeId">): boolean {
-  return nodeId === primary.nodeId || nodeId === backup?.nodeId;
-}
-
-/** A primary changes places with a backup of a lower tier: producers, then standbys, then Jobs. */
-export function tierOf({ isOfJob, isStandby }: DemandPod): number {
-  return isOfJob === true ? 2 : Number(isStandby === true);
-}
-
-/**
- * A primary fills the pod with the lowest drawback, and replaces a backup that has a higher one. A
- * producer prefers a standby on another host to a producer on its own. Any other primary first
- * looks for a pod that it can hand the queue to.
- */
-export function drawbackOf(pod: DemandPod, primary: DemandPod): number {
-  const isNear = Number(pod.host === primary.host);
-  const countsHostFirst = tierOf(primary) === 0 && pod.isOfJob !== true;
-  return countsHostFirst ? 2 * isNear + tierOf(pod) : 2 * tierOf(pod) + isNear;
 }
 
 /** Whether a member has certainly ended. @param pod what is known under its node id. */

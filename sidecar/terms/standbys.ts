@@ -7,7 +7,7 @@
  *
  * **Naming.** The authority names two running workers, on different hosts if it can, and stores
  * them with the term. Only stored standbys get the Demand, so a new operator knows them. They run
- * the same `QueuePod` as producers do, and `drawbackOf` in queue-term.ts says when one is filled.
+ * the same `QueuePod` as producers do, and `drawbackOf` in members.ts says when one is filled.
  *
  * **Retiring.** A pod stays a standby while it is a member, is being filled, or has a replica that
  * may still be needed, even if it is no longer a worker or standbys were turned off. Once a staying
@@ -16,7 +16,8 @@
  */
 import type { NodeId } from "../../runtime/pure/ports.ts";
 import { rendezvousRank } from "../../runtime/pure/rendezvous.ts";
-import { type DemandPod, isMemberOf, type PodReport, type Term } from "./queue-term.ts";
+import { isMemberOf } from "./members.ts";
+import type { DemandPod, PodReport, Term } from "./queue-term.ts";
 
 /**
  * A pod that the Demand does not select, but that works for it or is one of its stored standbys.

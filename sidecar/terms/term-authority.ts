@@ -3,13 +3,13 @@
  * to it. queue-term.ts has the rules.
  */
 import type { NodeId } from "../../runtime/pure/ports.ts";
+import { isMemberOf, tierOf } from "./members.ts";
 import {
   type DemandPod,
   grantTerm,
   hasEnded,
   isLaterTerm,
   isLoss,
-  isMemberOf,
   isSameMember,
   type Member,
   needsReview,
@@ -19,7 +19,6 @@ import {
   type Term,
   type TermDecision,
   type TermRequest,
-  tierOf,
 } from "./queue-term.ts";
 import { type Candidate, chooseStandbys, type Worker } from "./standbys.ts";
 

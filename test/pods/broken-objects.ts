@@ -26,6 +26,9 @@ const workers = {
   filling: "holds",
   halted: "does",
   alone: "does",
+  together: "does",
+  heavy: "holds",
+  walled: "does",
 } as const;
 
 /** Items that are added to the queues, once their first figures were read. */
@@ -156,12 +159,6 @@ export const firstObjects: readonly object[] = [
       schema: { configMapRef: { name: "nowhere", key: "nowhere.binpb" } },
     },
   }),
-  demand("unscheduled", {
-    // Two pods, so that the queue has a backup and the schedule is its only problem.
-    selector: { matchExpressions: [{ key: "app", operator: "In", values: ["asks", "works"] }] },
-    queue: { durability: "Replicated" },
-    schedules: [{ name: "nightly", cron: "61 2 * * *" }],
-  }),
   demand("unselected", { selector: podsOf("nobody") }),
   programPod("bare", {
     run: ["many-workers.ts"],
@@ -189,11 +186,34 @@ export const firstObjects: readonly object[] = [
   tier("few-machines", podsOf("works"), 100, { relief: {} }),
 ];
 
+/** The rows that depend on where pods run. `walled` gets its worker in `secondObjects`. */
+export function placedObjects(near: string, far: string): readonly object[] {
+  const [run, queue] = [["facts.ts", "stay"], { durability: "Replicated", standbys: false }];
+  const pairOf = (...values: string[]) => ({
+    matchExpressions: [{ key: "app", operator: "In", values }],
+  });
+  return [
+    ...["left", "right"].map((name) => pod(name, run, { node: near })),
+    pod("behind-wall", run, { node: far }),
+    pod("distant", run, { node: far }),
+    ...both("together", { selector: pairOf("left", "right"), queue }),
+    ...both("heavy", { selector: pairOf("left", "distant"), queue, ...held }),
+    demand("unscheduled", {
+      // Two nodes, so that the queue is redundant and the schedule is its only problem.
+      selector: pairOf("left", "distant"),
+      queue,
+      schedules: [{ name: "nightly", cron: "61 2 * * *" }],
+    }),
+    demand("walled", { selector: podsOf("behind-wall") }),
+  ];
+}
+
 /** What follows once the first ones are in force. */
 export const secondObjects: readonly object[] = [
   tier("grown", podsOf("asks"), 31_000),
   // The older Capability scales the target.
   capability("second-scaler", { scale }),
+  capability("walled"),
 ];
 
 /** What the operator will not scale for, in `unscaledNamespace`. */

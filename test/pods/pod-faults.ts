@@ -46,3 +46,18 @@ export function cutOff(
   atEnd(join);
   return join;
 }
+
+/** Resets new connections from and to the peer port of these pods. @returns what ends it. */
+export function blockPeerPort(...pods: readonly PodName[]): () => void {
+  const reset = "-p tcp --syn --dport 17077 --jump REJECT --reject-with tcp-reset".split(" ");
+  const rules = pods.map(readPod).flatMap(({ spec, status }) =>
+    ["--source", "--destination"].map((end) => ({
+      node: spec.nodeName,
+      rule: ["FORWARD", end, status.podIP, ...reset],
+    })),
+  );
+  for (const { node, rule } of rules) openedRig().iptables(node, ["--insert", ...rule]);
+  return () => {
+    for (const { node, rule } of rules.splice(0)) openedRig().iptables(node, ["--delete", ...rule]);
+  };
+}

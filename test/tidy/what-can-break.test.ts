@@ -87,14 +87,14 @@ describe("docs/what-can-break.md", () => {
     expect(situations.filter(({ says }) => Object.keys(says).length === 0)).toEqual([]);
   });
 
-  test("leaves at most 38 % of its rows to other tests, which contain the quoted messages", () => {
+  test("leaves at most 35 % of its rows to other tests, which contain the quoted messages", () => {
     expect(Object.fromEntries(situations.map((it) => [it.name, unclaimed(it)]))).toEqual(
       Object.fromEntries(situations.map(({ name }) => [name, []])),
     );
     const left = situations.filter(
       ({ reproducedBy }) => typeof reproducedBy !== "string" || reproducedBy === "promtool",
     );
-    expect(left.length / situations.length).toBeLessThanOrEqual(0.38);
+    expect(left.length / situations.length).toBeLessThanOrEqual(0.35);
   });
 
   test("has checks that detect a reason without a row, and a message that no test contains", () => {

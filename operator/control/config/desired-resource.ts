@@ -99,20 +99,6 @@ export function desiredDemand(resource: ResolvedResource<Demand>): DesiredDemand
   };
 }
 
-const standbyDemands = new WeakMap<DesiredDemand, DesiredDemand>();
-
-/** A Demand as it is sent to the workers that stand by for its queue. */
-export function standbyDemand(demand: DesiredDemand): DesiredDemand {
-  const { value } = demand.part;
-  if (value.type !== "resource") return demand;
-  const known = standbyDemands.get(demand);
-  if (known !== undefined) return known;
-  const resource = create(ResourceSchema, { ...value.resource, isStandby: true });
-  const result = { ...demand, part: resourcePart(resource) };
-  standbyDemands.set(demand, result);
-  return result;
-}
-
 /** Like `desiredDemand`, for a Capability. */
 export function desiredCapability(resource: ResolvedResource<Capability>): DesiredCapability {
   return {

@@ -26,7 +26,8 @@ import type { Capability, Demand, SessionTier } from "../../../resources/index.t
 import type { CachedTier } from "../cache/cached-resource.ts";
 import type { CachedPod } from "../cache/cluster-objects.ts";
 import { KindAssignments } from "./kind-assignments.ts";
-import { assignedPod, isStandbyOf, servedTierOf } from "../cache/pod-view.ts";
+import { assignedPod, servedTierOf } from "../cache/pod-view.ts";
+import { isStandbyOf } from "../cache/selection.ts";
 import type { Sidecars } from "../ports.ts";
 import type { NamespaceQuota } from "../quota/namespace-quota.ts";
 import { byUid } from "../cache/reported.ts";

@@ -6,7 +6,7 @@ import type {
 import type { StoredMetadata } from "../../../resources/index.ts";
 import type { AnyResource, CachedSpec } from "../cache/cached-resource.ts";
 import type { CachedPod } from "../cache/cluster-objects.ts";
-import { isGivenTo, type Selecting } from "../cache/pod-view.ts";
+import { isGivenTo, type Selecting } from "../cache/selection.ts";
 import type { NamespaceQuota } from "../quota/namespace-quota.ts";
 import { ServedSets } from "../quota/served-sets.ts";
 

@@ -33,14 +33,8 @@ import { Caches, type CachesComponents } from "./caches.ts";
 import { type CachedPod, isReady, reliefTierOf } from "./cluster-objects.ts";
 import { caFingerprints } from "../trust/injected-trust.ts";
 import { type RemovedPod, RemovedPods } from "./removed-pods.ts";
-import {
-  dedicatedDemandOf,
-  doesSelect,
-  isGivenTo,
-  isStandbyOf,
-  observedPod,
-  servedTierOf,
-} from "./pod-view.ts";
+import { dedicatedDemandOf, observedPod, servedTierOf } from "./pod-view.ts";
+import { doesSelect, isGivenTo, isStandbyOf } from "./selection.ts";
 import type { Sidecars } from "../ports.ts";
 import { byUid, type PodState, reportedOf } from "./reported.ts";
 import type { TargetRef } from "./scale-client.ts";

@@ -1,6 +1,6 @@
 import type { CachedAny } from "./cached-resource.ts";
 import type { CachedPod } from "./cluster-objects.ts";
-import { isGivenTo } from "./pod-view.ts";
+import { isGivenTo } from "./selection.ts";
 import type { SidecarState } from "../ports.ts";
 
 /** A pod and the state of its sidecar. */

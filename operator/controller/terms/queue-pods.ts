@@ -6,7 +6,8 @@ import type { ClusterCache } from "../cache/cluster-cache.ts";
 import type { Sidecars } from "../ports.ts";
 import type { CachedDemand } from "../cache/cached-resource.ts";
 import type { CachedPod } from "../cache/cluster-objects.ts";
-import { dedicatedDemandOf, doesSelect, observedPod } from "../cache/pod-view.ts";
+import { dedicatedDemandOf, observedPod } from "../cache/pod-view.ts";
+import { doesSelect } from "../cache/selection.ts";
 import type { PodState } from "../cache/reported.ts";
 
 /** Whether a selected pod may be the primary or the backup of the Demand's queue. */

@@ -9,7 +9,8 @@ import {
 import type { CachedDemand } from "../cache/cached-resource.ts";
 import type { ClusterCache } from "../cache/cluster-cache.ts";
 import { type CachedPod, isReady } from "../cache/cluster-objects.ts";
-import { doesSelect, observedPod } from "../cache/pod-view.ts";
+import { observedPod } from "../cache/pod-view.ts";
+import { doesSelect } from "../cache/selection.ts";
 import { recordEvents } from "../loops/resource-loop.ts";
 import type { Sidecars } from "../ports.ts";
 import { demandPodOf } from "./queue-pods.ts";

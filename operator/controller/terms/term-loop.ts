@@ -36,7 +36,7 @@ import type {
 import { deepEqual, failoverEvents, lossOfTerm, type ObservedTerm } from "../../reconcile/index.ts";
 import type { CachedDemand } from "../cache/cached-resource.ts";
 import type { ClusterCache } from "../cache/cluster-cache.ts";
-import { doesSelect } from "../cache/pod-view.ts";
+import { doesSelect } from "../cache/selection.ts";
 import type { Sidecars } from "../ports.ts";
 import { demandPodOf, isPendingPod, mayStandBy, workersOf } from "./queue-pods.ts";
 import { reloadMs } from "../quota/namespace-quota.ts";

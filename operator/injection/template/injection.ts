@@ -29,7 +29,6 @@ import { annotations, labels } from "../../manifests/index.ts";
 import { annotation, map, setting, sum, text } from "./expression.ts";
 import {
   adminPort,
-  sidecarArguments,
   sidecarMounts,
   sidecarContainer,
   sidecarUser,
@@ -66,7 +65,7 @@ const sharedMounts = [{ name: "spillway-shm", mountPath: "/dev/shm" }, sidecarMo
 /** A native sidecar: it starts before the application and stops after it. */
 const sidecar: Fields = {
   ...sidecarContainer,
-  args: [...sidecarArguments, text("--grace-seconds=", { $: "grace-seconds" })],
+  args: [...sidecarContainer.args, text("--grace-seconds=", { $: "grace-seconds" })],
   restartPolicy: "Always",
   volumeMounts: [...sharedMounts, ...sidecarMounts.own, sidecarMounts.queues],
   // A rollout waits until the new pod has its configuration, and the operator lets it go on.

@@ -24,7 +24,7 @@ export const trustBundleVariable = "SPILLWAY_TRUST_BUNDLE";
 /** The name of the port for probes. */
 export const adminPort = "spillway-admin";
 
-export const sidecarArguments = [
+const args = [
   text("--control=", setting("control")),
   sidecarArgument,
   `--trust-bundle-pem=$(${trustBundleVariable})`,
@@ -55,11 +55,11 @@ const env = [
   when({ setting: "discoveryAgentPort" }, envFromPodField("HOST_IP", "status.hostIP")),
 ];
 
-export const sidecarContainer: Fields = {
+export const sidecarContainer = {
   name: sidecarName,
   image: setting("image"),
   imagePullPolicy: setting("imagePullPolicy"),
-  args: sidecarArguments,
+  args,
   env,
   ports: [
     tcpPort("spillway-peer", setting("peerPort")),
@@ -89,7 +89,7 @@ export const sidecarContainer: Fields = {
     capabilities: { drop: ["ALL"] },
     seccompProfile: { type: "RuntimeDefault" },
   },
-};
+} satisfies Fields;
 
 /** The volumes that the sidecar has in every pod. */
 export const sidecarVolumes: readonly Fields[] = [

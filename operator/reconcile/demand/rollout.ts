@@ -10,7 +10,8 @@
  * queue whose members the operator does not hear. The sidecar itself gives up after 10 minutes, and
  * never waits again once it was ready or has restarted (sidecar/process/readiness-hold.ts).
  */
-import { type DemandPod, drawbackOf, isMemberOf } from "../../../sidecar/terms/queue-term.ts";
+import { drawbackOf, isMemberOf } from "../../../sidecar/terms/members.ts";
+import type { DemandPod } from "../../../sidecar/terms/queue-term.ts";
 import type { TermNotice } from "../../../sidecar/terms/term-authority.ts";
 import type { ReconcileEvent } from "../outcome.ts";
 

@@ -10,7 +10,8 @@
  * the moves end, even if pods have different Demands and disagree on the shares.
  */
 import { rendezvousRank } from "../../../runtime/pure/rendezvous.ts";
-import { type DemandPod, type Member, type Term, tierOf } from "../../terms/queue-term.ts";
+import { tierOf } from "../../terms/members.ts";
+import type { DemandPod, Member, Term } from "../../terms/queue-term.ts";
 import type { TermNotice } from "../../terms/term-authority.ts";
 import { memberOf } from "../../terms/term-messages.ts";
 

@@ -1,12 +1,7 @@
 /** Decides when a silent partner is given up. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import {
-  type DemandPod,
-  drawbackOf,
-  hasEnded,
-  type Member,
-  tierOf,
-} from "../../terms/queue-term.ts";
+import { drawbackOf, tierOf } from "../../terms/members.ts";
+import { type DemandPod, hasEnded, type Member } from "../../terms/queue-term.ts";
 
 /** How long a pod bears its partner's silence if it hears a third pod, and if it does not. */
 export interface Patience {

@@ -13,6 +13,7 @@ import {
   cutOffDemand,
   firstObjects,
   outgrownDemand,
+  placedObjects,
   secondObjects,
   triedPod,
   unscaledNamespace,
@@ -22,7 +23,8 @@ import {
 import type { Scrape } from "../firing-alerts.ts";
 import { runInside } from "../inside-pod.ts";
 import { installChart, optedInNamespace, removeResources, rolledOut } from "../installed.ts";
-import { kubectl, spillway, systemNamespace } from "../pod-cluster.ts";
+import { kubectl, openedRig, spillway, systemNamespace } from "../pod-cluster.ts";
+import { blockPeerPort } from "../pod-faults.ts";
 import { inPhase } from "../pod-object.ts";
 import { apply, applyPrograms } from "../program-pods.ts";
 import { differences, look, type Places, scrape, type Seen } from "../observed-symptoms.ts";
@@ -31,6 +33,7 @@ const waiting = { timeoutMs: 100_000, intervalMs: 1_000 } as const;
 const asks = { namespace, name: "asks" };
 const works = { namespace, name: "works" };
 const crashing = { namespace, name: "crashing" };
+const walled = { namespace, name: "behind-wall" };
 /** A namespace whose label is mistyped. */
 const mistyped = "what-can-break-typo";
 const operators = ["pod", "-l", "app.kubernetes.io/component=operator"];
@@ -43,6 +46,7 @@ let places: Places = {
 };
 /** The last look, which is good for many rows. */
 let seen: Seen | undefined;
+let unblock: (() => void) | undefined;
 
 function rows(made: Reproducer): readonly Situation[] {
   return situations.filter((it) => it.reproducedBy === made);
@@ -106,6 +110,16 @@ function addItems(): void {
   runInside(asks, "app-0", code);
 }
 
+/** The pods have a grace period of 1 s, and 15 MB are enough to be named as the cause. */
+function addHeavyItems(): void {
+  const code = `import("/programs/call.ts").then(async ({ call }) => {
+    const body = { text: "x".repeat(500_000) };
+    for (let added = 0; added < 30; added += 1)
+      await call({ method: "POST", path: "/v1/demands/heavy/items", body });
+  })`;
+  runInside({ namespace, name: "left" }, "app-0", code);
+}
+
 beforeAll(async () => {
   removeResources();
   installChart();
@@ -114,18 +128,28 @@ beforeAll(async () => {
   kubectl(["create", "namespace", mistyped]);
   kubectl(["label", "namespace", mistyped, "spillway.dev/inject=yes"]);
   applyPrograms(namespace);
-  apply(namespace, firstObjects);
+  const near = openedRig().controlNode;
+  const nodes = kubectl(["get", "nodes", "-o", "jsonpath={.items[*].metadata.name}"]).split(" ");
+  apply(namespace, [
+    ...firstObjects,
+    ...placedObjects(near, nodes.find((it) => it !== near) ?? ""),
+  ]);
   apply(unscaledNamespace, unscaledObjects);
   await storeOutgrown();
   for (const pod of [asks, works, crashing]) await inPhase(pod, "Running");
   await reason("tier/grown", "Ready", "Serving");
   await reason("demand/filling", "Ready", "Serving");
+  await reason("demand/heavy", "Redundant", "AsExpected");
+  addHeavyItems();
+  await inPhase(walled, "Running");
+  unblock = blockPeerPort(walled);
   apply(namespace, secondObjects);
   lookAnew();
   addItems();
 }, 300_000);
 
 afterAll(() => {
+  unblock?.();
   kubectl(["delete", "namespace", namespace, mistyped, "--ignore-not-found", "--wait=false"]);
   kubectl(["-n", unscaledNamespace, "delete", "capability", "forbidden", "--ignore-not-found"]);
   installChart();

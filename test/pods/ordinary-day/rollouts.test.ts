@@ -1,29 +1,12 @@
 /** Rollouts of producers that go on adding, while a slow worker leaves a backlog. */
 import { beforeAll, expect, test } from "vitest";
-import { openedRig } from "../pod-cluster.ts";
-import { readPod } from "../pod-object.ts";
+import { blockPeerPort } from "../pod-faults.ts";
 import { apply, programPod } from "../program-pods.ts";
 import { ends } from "../route.ts";
 import { Day } from "./day.ts";
 import { installOnControlNode, nodeNames, producers, workers } from "./workloads.ts";
 
 beforeAll(installOnControlNode);
-
-/** Resets new connections from and to the peer port of the present pods. @returns what ends it. */
-function blockPeerPort({ namespace, timeline }: Day): () => void {
-  const reset = "-p tcp --syn --dport 17077 --jump REJECT --reject-with tcp-reset".split(" ");
-  const pods = [...timeline.pods.keys()].map((name) => readPod({ namespace, name }));
-  const rules = pods.flatMap(({ spec, status }) =>
-    ["--source", "--destination"].map((end) => ({
-      node: spec.nodeName,
-      rule: ["FORWARD", end, status.podIP, ...reset],
-    })),
-  );
-  for (const { node, rule } of rules) openedRig().iptables(node, ["--insert", ...rule]);
-  return () => {
-    for (const { node, rule } of rules.splice(0)) openedRig().iptables(node, ["--delete", ...rule]);
-  };
-}
 
 /** Starts a pod on each node that requests 500m, and keeps a core busy. */
 async function startNeighbours(day: Day): Promise<void> {
@@ -62,7 +45,9 @@ test("a rollout whose new pods cannot reach the old waits, and loses nothing", a
   await day.deploy(producers({ replicas: 2 }), workers());
   await day.goesOn();
   await day.fill(600);
-  const unblock = blockPeerPort(day);
+  const unblock = blockPeerPort(
+    ...[...day.timeline.pods.keys()].map((name) => ({ namespace: day.namespace, name })),
+  );
   context.onTestFinished(unblock);
   const old = await day.restart("asks");
   const isExplained = () => day.timeline.events.some(({ reason }) => reason === "RolloutWaits");

@@ -192,22 +192,22 @@ const attempts: readonly Situation[] = [
   {
     name: "together",
     what: "The primary and the backup of a queue share a node, and would be lost with it.",
-    says: { condition: "Redundant=False BackupOnSameNode" },
-    next: "Start a pod on another node, and [spread the pods](install.md#your-own-programs).",
-    reproducedBy: {
-      file: "test/component/operator/controller/cache/cluster-cache.queue-risks.test.ts",
-      test: "a pair on one node is not redundant once the cluster is known to have another",
+    says: {
+      condition: "Redundant=False BackupOnSameNode",
+      status: ["CONDITION", "are both on the node"],
     },
+    next: "Start a pod on another node, and [spread the pods](install.md#your-own-programs).",
+    reproducedBy: "pods",
   },
   {
     name: "heavy",
     what: "The backlog is too large to be copied to a new pod within the grace period.",
-    says: { condition: "Redundant=False BacklogTooLarge" },
-    next: "Raise `terminationGracePeriodSeconds` as the message says, or start more workers.",
-    reproducedBy: {
-      file: "test/component/operator/controller/cache/cluster-cache.queue-risks.test.ts",
-      test: "a backlog that takes longer to copy than the grace period is named with the remedy",
+    says: {
+      condition: "Redundant=False BacklogTooLarge",
+      status: ["CONDITION", "within the grace period"],
     },
+    next: "Raise `terminationGracePeriodSeconds` as the message says, or start more workers.",
+    reproducedBy: "pods",
   },
   {
     name: "marooned",
@@ -222,12 +222,12 @@ const attempts: readonly Situation[] = [
   {
     name: "walled",
     what: "Sidecars cannot connect to the pod that has the queue, although it runs.",
-    says: { condition: "Degraded=True PeerPortBlocked" },
-    next: "Allow TCP port 17077 in [NetworkPolicies](security-model.md#network), and exclude it from a [service mesh](install.md#service-meshes).",
-    reproducedBy: {
-      file: "test/component/operator/controller/cache/cluster-cache.queue-risks.test.ts",
-      test: "a port is called blocked only while the operator hears the pod that has it",
+    says: {
+      condition: "Degraded=True PeerPortBlocked",
+      status: ["CONDITION", "are reset or dropped"],
     },
+    next: "Allow TCP port 17077 in [NetworkPolicies](security-model.md#network), and exclude it from a [service mesh](install.md#service-meshes).",
+    reproducedBy: "pods",
   },
   {
     name: "no-pod-left",

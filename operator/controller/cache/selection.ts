@@ -1,0 +1,39 @@
+/** Which pods get a resource. */
+import { selects, type StoredTerm } from "../../../resources/index.ts";
+import type { CachedSpec } from "./cached-resource.ts";
+import type { CachedPod } from "./cluster-objects.ts";
+import { dedicatedDemandOf, servedTierOf } from "./pod-view.ts";
+
+/** The fields of a resource that decide which pods it selects. */
+export interface Selecting {
+  readonly metadata: { readonly name: string };
+  readonly cachedSpec?: Pick<CachedSpec<unknown>, "summary">;
+  readonly term?: Pick<StoredTerm, "standbys"> | undefined;
+}
+
+/**
+ * Whether a resource selects a pod of its namespace. A relief pod or a relay pod is selected only
+ * by its tier, and a dedicated pod only by its Demand. A relay pod stays selected when `relay` is
+ * removed, so that it can drain.
+ */
+export function doesSelect({ metadata, cachedSpec }: Selecting, pod: CachedPod): boolean {
+  if (cachedSpec?.summary === undefined || pod.hasTooManyLabels === true) return false;
+  const tier = servedTierOf(pod);
+  if (tier !== undefined) return cachedSpec.summary.relief !== undefined && metadata.name === tier;
+  const demand = dedicatedDemandOf(pod);
+  if (demand !== undefined)
+    return cachedSpec.summary.dedicated !== undefined && metadata.name === demand;
+  return selects(cachedSpec.summary.selector, pod.metadata.labels ?? {});
+}
+
+/** Whether a Demand does not select a pod of its namespace, but has it as a standby. */
+export function isStandbyOf(demand: Selecting, pod: CachedPod): boolean {
+  const isStored = demand.term?.standbys?.some(({ uid }) => uid === pod.metadata.uid) === true;
+  return isStored && !doesSelect(demand, pod);
+}
+
+/** Whether a pod's sidecar gets a valid resource of its namespace. */
+export function isGivenTo(resource: Selecting, pod: CachedPod): boolean {
+  if (resource.cachedSpec?.summary === undefined) return false;
+  return doesSelect(resource, pod) || isStandbyOf(resource, pod);
+}
