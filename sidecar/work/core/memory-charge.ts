@@ -14,9 +14,12 @@
  * **The reserve** is an eighth more. It takes what grows without an add (results and errors), and
  * the adds that several primaries admit before they hear of each other. So a new pod with the same
  * limit can take a full queue. Beyond the reserve:
- * - a pod declines a fill, unless it is the backup already;
- * - a pod that is being filled drops its old replica, unless it is the backup;
- * - a primary evicts its oldest outcomes, dead items and keys.
+ * - a pod declines a fill whose open items do not fit, unless it is the backup already;
+ * - a pod that is being filled drops its old replica, unless it is the backup.
+ *
+ * **Ended items give way.** Outcomes, dead items and retained keys have limits for each Demand, but
+ * many Demands share a pod. When it is nearly full, each primary evicts its part of the oldest
+ * ones, until they take half of the charge. Beyond the reserve they keep only 1/32.
  *
  * All other memory is only measured (runtime/process/memory-alarm.ts).
  */
@@ -26,7 +29,12 @@ export interface Charge {
   /** The part on V8's heap, which has a limit of its own: everything but payloads. */
   readonly heapBytes: number;
   readonly totalBytes: number;
+  /** The part of `totalBytes` that can be evicted. It is 0 in a limit. */
+  readonly endedBytes: number;
 }
+
+/** The parts that have a limit. */
+export type LimitedPart = "heapBytes" | "totalBytes";
 
 /** The memory of a pod, as one of its Demands sees it. */
 export interface PodMemory {
@@ -52,32 +60,58 @@ export const recordBytes = { item: 2_048, other: 1_024 } as const;
 
 const reserveShare = 1 / 8;
 
-export const noCharge: Charge = { heapBytes: 0, totalBytes: 0 };
+/** Above each share of a pod's limit, ended items are evicted down to a share of its charge. */
+const evictions = [
+  { aboveShare: 1 - reserveShare, endedShare: 1 / 2 },
+  { aboveShare: 1 + reserveShare, endedShare: 1 / 32 },
+] as const;
 
-export function chargeOf(heapBytes: number, payloadBytes: number): Charge {
-  return { heapBytes, totalBytes: heapBytes + payloadBytes };
+export const noCharge: Charge = { heapBytes: 0, totalBytes: 0, endedBytes: 0 };
+
+export function chargeOf(heapBytes: number, payloadBytes: number, endedBytes = 0): Charge {
+  return { heapBytes, totalBytes: heapBytes + payloadBytes, endedBytes };
 }
 
 export function addCharges(one: Charge, other: Charge, factor = 1): Charge {
   return {
     heapBytes: one.heapBytes + factor * other.heapBytes,
     totalBytes: one.totalBytes + factor * other.totalBytes,
+    endedBytes: one.endedBytes + factor * other.endedBytes,
   };
 }
 
 /** @returns the part of the pod's limit that a Demand with this charge would exceed, if any. */
-export function exceededPart(charge: Charge, memory: PodMemory): keyof Charge | undefined {
+export function exceededPart(charge: Charge, memory: PodMemory): LimitedPart | undefined {
   const { limit, others } = memory;
   if (charge.heapBytes + others.heapBytes > limit.heapBytes) return "heapBytes";
   return charge.totalBytes + others.totalBytes > limit.totalBytes ? "totalBytes" : undefined;
 }
 
-/** By how much a Demand with this charge would exceed even the pod's reserve, or 0. */
-export function bytesBeyondReserve(charge: Charge, { limit, others }: PodMemory): number {
-  const { heapBytes, totalBytes } = addCharges(
-    addCharges(charge, others),
-    limit,
-    -1 - reserveShare,
+/**
+ * Whether a Demand with this charge would exceed even the pod's reserve.
+ * @param counted with `open`, ended items do not count, because their primaries will evict them.
+ */
+export function exceedsReserve(
+  charge: Charge,
+  { limit, others }: PodMemory,
+  counted: "all" | "open",
+): boolean {
+  const sum = addCharges(charge, others);
+  const totalBytes = sum.totalBytes - (counted === "open" ? sum.endedBytes : 0);
+  const needed = { ...sum, totalBytes, heapBytes: Math.min(sum.heapBytes, totalBytes) };
+  return excessBytes(needed, limit, 1 + reserveShare) > 0;
+}
+
+/** The share of its ended items that each Demand of the pod must evict, from 0 to 1. */
+export function shareToEvict(charge: Charge, { limit, others }: PodMemory): number {
+  const sum = addCharges(charge, others);
+  const bytes = evictions.map(({ aboveShare, endedShare }) =>
+    Math.min(excessBytes(sum, limit, aboveShare), sum.endedBytes - endedShare * sum.totalBytes),
   );
-  return Math.max(0, heapBytes, totalBytes);
+  return Math.max(0, ...bytes) / Math.max(1, sum.endedBytes);
+}
+
+function excessBytes(sum: Charge, limit: Charge, share: number): number {
+  const { heapBytes, totalBytes } = addCharges(sum, limit, -share);
+  return Math.max(heapBytes, totalBytes);
 }

@@ -424,8 +424,9 @@ export class DemandHost implements ChannelHandler {
 
   /** Passes a memory sample to the queue. See the input `memory` of `DemandInput`. */
   memorySampled(isShort: boolean, dropBytes: number): void {
-    // An add that waits needs a tick to notice that another Demand has made room.
-    if (isShort === this.#isShortOfMemory && dropBytes === 0 && !this.lacksMemory) return;
+    // A queue needs a tick to notice that another Demand has made room, or needs some.
+    const needsTick = this.lacksMemory || this.#events.ledger.mustEvict;
+    if (isShort === this.#isShortOfMemory && dropBytes === 0 && !needsTick) return;
     this.#isShortOfMemory = isShort;
     const maxBytes = this.#added.bytes - dropBytes;
     this.#added.trim({ ...this.options.retention, maxBytes }, this.#components.clock.nowMs());

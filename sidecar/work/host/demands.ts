@@ -17,7 +17,6 @@ import type {
   ProducerService,
   Unsubscribe,
 } from "../service/work-service.ts";
-import { addCharges, exceededPart, noCharge } from "../core/memory-charge.ts";
 import { invalidTicket } from "../core/refusal.ts";
 import { droppedOutcome, parseTicket, type TicketParts } from "../core/ticket.ts";
 import { truncatePage } from "../service/item-pages.ts";
@@ -33,9 +32,6 @@ import type { PreparedDemand } from "./work-options.ts";
  * The shares of the memory limit that are guaranteed to open and to ended items, over all queues.
  */
 const guaranteedShares = { open: 1 / 8, ended: 1 / 32 } as const;
-
-/** The share of the memory limit that one sample evicts to make room for adds. */
-const evictionShare = 1 / 256;
 
 export interface DemandsComponents extends HostComponents {
   readonly waiters: OutcomeWaiters<ItemInfo>;
@@ -274,32 +270,11 @@ export class Demands {
     const lackingBytes = isLacking ? Math.max(0, guaranteedShares.open * limitBytes - open) : 0;
     const maxBytes = Math.max(0, ended - guaranteedShares.ended * limitBytes);
     let remainingBytes = Math.min(level === "critical" ? excessBytes : lackingBytes, maxBytes);
-    const inTheWay = this.#hostInTheWay(hosts);
-    const stepBytes = Math.min(evictionShare * limitBytes, maxBytes);
     for (const host of hosts) {
-      const wantedBytes = host === inTheWay ? Math.max(remainingBytes, stepBytes) : remainingBytes;
-      const dropBytes = Math.min(wantedBytes, host.bytes.ended);
-      remainingBytes = Math.max(0, remainingBytes - dropBytes);
+      const dropBytes = Math.min(remainingBytes, host.bytes.ended);
+      remainingBytes -= dropBytes;
       host.memorySampled(level !== "ok", dropBytes);
     }
-  }
-
-  /**
-   * The same rule for the charge. At a backup, only the queue's own ended items are in the way.
-   * @param hosts those with the most ended items come first.
-   * @returns the host whose ended items keep an add out, although open items are below their share.
-   */
-  #hostInTheWay(hosts: readonly DemandHost[]): DemandHost | undefined {
-    const { self, clock } = this.#components;
-    for (const host of hosts) {
-      const pod = host.queue.fullPod(clock.nowMs());
-      if (pod === undefined) continue;
-      const rivals = pod.nodeId === self.nodeId ? hosts : [host];
-      const open = rivals.reduce((sum, it) => addCharges(sum, it.queue.openCharge), noCharge);
-      const limit = addCharges(noCharge, pod.limit, guaranteedShares.open);
-      if (exceededPart(open, { ...pod, limit, others: noCharge }) === undefined) return rivals[0];
-    }
-    return undefined;
   }
 
   /** See `DemandHost.stopping`. */

@@ -1,6 +1,12 @@
 /** The charges of all Demands of a node, and their limit. core/memory-charge.ts explains them. */
 import { type MemoryLimits, thresholds } from "../../../runtime/process/memory-alarm.ts";
-import { addCharges, type Charge, noCharge, type PodMemory } from "../core/memory-charge.ts";
+import {
+  addCharges,
+  type Charge,
+  noCharge,
+  type PodMemory,
+  shareToEvict,
+} from "../core/memory-charge.ts";
 import type { HostComponents } from "./host-components.ts";
 
 /**
@@ -22,6 +28,7 @@ export function chargeLimit({ limitBytes, heapLimitBytes }: MemoryLimits): Charg
   return {
     totalBytes: Math.floor(Math.max(totalBytes, minShare * limitBytes)),
     heapBytes: Math.floor(Math.max(heapBytes, minShare * heapLimitBytes)),
+    endedBytes: 0,
   };
 }
 
@@ -42,6 +49,12 @@ export class MemoryLedger {
   delete(demand: string): void {
     this.#sum = this.#beside(demand);
     this.#charges.delete(demand);
+  }
+
+  /** Whether ended items must give way in this node. */
+  get mustEvict(): boolean {
+    const memory = this.memoryFor("");
+    return memory !== undefined && shareToEvict(noCharge, memory) > 0;
   }
 
   /** Undefined for an embedded node, which does not know how much its program needs. */

@@ -138,11 +138,11 @@ export class ItemStore {
       (this.records.size + this.receipts.detached.size) * recordBytes.other +
       (outcomes.sizeBytes + dead.sizeBytes - payloadBytes) +
       (this.#keyBytes.ended + this.retainedKeys.keyBytes);
-    return addCharges(this.openCharge, chargeOf(heapBytes, payloadBytes + outcomes.excerptBytes));
+    const ended = chargeOf(heapBytes, payloadBytes + outcomes.excerptBytes);
+    return addCharges(this.#openCharge(), { ...ended, endedBytes: ended.totalBytes });
   }
 
-  /** The part of `charge` that cannot be evicted. */
-  get openCharge(): Charge {
+  #openCharge(): Charge {
     const keyBytes = this.#keyBytes.open + this.limiter.sizeBytes + this.ready.uniqueKeys.sizeBytes;
     const heapBytes = this.pendingItems * recordBytes.item + this.#attemptBytes + keyBytes;
     return chargeOf(heapBytes, this.#pendingBytes);

@@ -42,11 +42,11 @@ export class DemandCalls {
     return this.#waiting.size;
   }
 
-  /** The growth of an add that waits for memory, or was refused for it in the last 10 s. */
-  lack(nowMs: number): Growth | undefined {
-    const { refusedForMemory, refusedFullAtMs } = this.#state;
-    const refused = nowMs < refusedFullAtMs + 10_000 ? refusedForMemory?.growth : undefined;
-    return this.#lackOf(this.#waiting.first()) ?? refused;
+  /** Whether an add waits for memory, or was refused for it in the last 10 s. */
+  lacksMemory(nowMs: number): boolean {
+    const { memoryAdvice, refusedFullAtMs } = this.#state;
+    const wasRefused = memoryAdvice !== undefined && nowMs < refusedFullAtMs + 10_000;
+    return wasRefused || this.#lackOf(this.#waiting.first()) !== undefined;
   }
 
   add(input: Call<"add">, nowMs: number): void {
@@ -419,10 +419,10 @@ export class DemandCalls {
   #refuseAdd(call: number, add: WaitingAdd, nowMs: number): void {
     const state = this.#state;
     const growth = this.#lackOf(this.#waiting.first() ?? add);
-    const [full, advice = ""] = growth ? memoryRefusal(state, growth) : [limitRefusal(state)];
+    const [full, advice] = growth ? memoryRefusal(state, growth) : [limitRefusal(state)];
     const waits = state.options.queue.overflow !== "refuse";
     this.#refuseFull(call, waits ? this.#tooManyWaiters() : full, nowMs);
-    state.refusedForMemory = growth && { growth, advice };
+    state.memoryAdvice = advice;
   }
 
   #closedRefusal(): WorkRefusal | undefined {
@@ -460,7 +460,7 @@ export class DemandCalls {
   #refuseFull(call: number, refusal: WorkRefusal, nowMs: number): void {
     this.#state.counters.refusedFull += 1;
     this.#state.refusedFullAtMs = nowMs;
-    this.#state.refusedForMemory = undefined;
+    this.#state.memoryAdvice = undefined;
     this.#refuse(call, refusal);
   }
 

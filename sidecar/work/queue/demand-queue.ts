@@ -92,8 +92,7 @@ import { sameContract } from "../core/contract-cache.ts";
 import { failureOf, lastAttempts } from "../items/item-attempts.ts";
 import { toRecord } from "./item-record.ts";
 import { itemInfoOf, ticketOf, ticketPartsOf } from "../items/item-snapshot.ts";
-import { bytesBeyondReserve, type Charge, type PodMemory } from "../core/memory-charge.ts";
-import { fullPod } from "./queue-full.ts";
+import { type Charge, type PodMemory, shareToEvict } from "../core/memory-charge.ts";
 import { providersOf, toProvider } from "../core/messages.ts";
 import type { DemandComponents } from "../core/ports.ts";
 import type { ScheduleStatus } from "../items/schedules.ts";
@@ -112,8 +111,8 @@ export interface QueueNumbers {
   readonly lastOutcome: number;
 }
 
-/** Ended items up to this size are never evicted because of the charge. */
-const guaranteedEndedBytes = 8 * 1_048_576;
+/** The charge never evicts ended items up to this size, so that a new outcome can be read. */
+const guaranteedEndedBytes = 256 * 1_024;
 
 /** The minimum interval between announcements of changed provider counts. */
 const announcePeriodMs = 200;
@@ -163,7 +162,7 @@ export class DemandQueue {
     // Trim first, so that an outcome can be read until the next tick even under the tightest
     // limits.
     store.trim(options, nowMs);
-    if (store.endedBytes > guaranteedEndedBytes) this.#evictBeyondReserve(nowMs);
+    if (store.endedBytes > guaranteedEndedBytes) this.#evictForCharge(nowMs);
     for (let item = store.due(nowMs); item !== undefined; item = store.due(nowMs)) {
       this.#onItemTimer(item, nowMs);
     }
@@ -286,23 +285,12 @@ export class DemandQueue {
 
   /** Whether a caller waits for memory, or was refused for it in the last 10 s. */
   lacksMemory(nowMs: number): boolean {
-    return this.#calls.lack(nowMs) !== undefined;
-  }
-
-  /** The pod whose limit still keeps that caller's item out, if one does. */
-  fullPod(nowMs: number): PodMemory | undefined {
-    const growth = this.#calls.lack(nowMs);
-    return growth && fullPod(this.#state, growth);
+    return this.#calls.lacksMemory(nowMs);
   }
 
   /** See core/memory-charge.ts. */
   get charge(): Charge {
     return this.#state.store.charge;
-  }
-
-  /** The part of `charge` that cannot be evicted. */
-  get openCharge(): Charge {
-    return this.#state.store.openCharge;
   }
 
   /** Names the pods that the queue must fit in. */
@@ -568,12 +556,11 @@ export class DemandQueue {
     }
   }
 
-  /** An ended item is charged several times its `endedBytes`, so each tick takes only a part. */
-  #evictBeyondReserve(nowMs: number): void {
+  #evictForCharge(nowMs: number): void {
     const { store, memories } = this.#state;
-    const { charge } = store;
-    const excessBytes = Math.max(0, ...memories.map((it) => bytesBeyondReserve(charge, it)));
-    const dropBytes = Math.min(excessBytes / 4, store.endedBytes - guaranteedEndedBytes);
+    const { charge, endedBytes } = store;
+    const share = Math.max(0, ...memories.map((it) => shareToEvict(charge, it)));
+    const dropBytes = Math.min(share * endedBytes, endedBytes - guaranteedEndedBytes);
     if (dropBytes > 0) store.evictEnded(dropBytes, nowMs);
   }
 

@@ -10,7 +10,7 @@ import { itemInfoOf } from "../items/item-snapshot.ts";
 import { ItemStore } from "../items/item-store.ts";
 import { ContractCache } from "../core/contract-cache.ts";
 import { maxLeasesPerMessage, settled, toProvider } from "../core/messages.ts";
-import type { Growth, PodMemory } from "../core/memory-charge.ts";
+import type { PodMemory } from "../core/memory-charge.ts";
 import { Mismatches } from "./mismatches.ts";
 import type { DemandComponents } from "../core/ports.ts";
 import { Schedules } from "../items/schedules.ts";
@@ -78,8 +78,8 @@ export class DemandState {
   removedUntilMs = Infinity;
   /** When a caller was last refused for lack of capacity. */
   refusedFullAtMs = -Infinity;
-  /** Set if memory was the reason: what the add needed, and the advice for status. */
-  refusedForMemory: { readonly growth: Growth; readonly advice: string } | undefined;
+  /** The advice for status, if memory was the reason. */
+  memoryAdvice: string | undefined;
   /** The pods that the queue must fit in: this one, and those that its changes go to. */
   memories: readonly PodMemory[] = [];
   /** Whether the provider counts have changed since the last announcement. */

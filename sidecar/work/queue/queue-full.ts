@@ -45,7 +45,7 @@ export function isWithin(
 }
 
 /** The pod in which the queue would not fit after this growth. See core/memory-charge.ts. */
-export function fullPod(state: DemandState, growth: Growth): PodMemory | undefined {
+function fullPod(state: DemandState, growth: Growth): PodMemory | undefined {
   if (state.memories.length === 0 || isWithin(state, growth, exemptLimits)) return undefined;
   const charge = chargeAfter(state, growth);
   return state.memories.find((it) => exceededPart(charge, it) !== undefined);
@@ -125,7 +125,7 @@ export function formatFullRefusals(state: DemandState, nowMs: number): string | 
   if (!isRecent(refusedFullAtMs, nowMs)) return undefined;
   return (
     `the last item was refused ${formatSeconds(nowMs - refusedFullAtMs)} ago, and the queue ${formatUsage(state)}. ` +
-    (state.refusedForMemory?.advice ??
+    (state.memoryAdvice ??
       "Start more providers, or raise queue.maxItems and queue.maxBytes of the Demand")
   );
 }

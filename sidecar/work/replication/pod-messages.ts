@@ -15,8 +15,8 @@ export function termToMessage(term: Term): TermMessage {
   return create(TermSchema, term);
 }
 
-export function chargeToMessage({ heapBytes, totalBytes }: Charge): ChargeMessage {
-  return { $typeName: "spillway.queues.v1.Charge", heapBytes, totalBytes };
+export function chargeToMessage({ heapBytes, totalBytes, endedBytes }: Charge): ChargeMessage {
+  return { $typeName: "spillway.queues.v1.Charge", heapBytes, totalBytes, endedBytes };
 }
 
 /** Splits a list, in order, into parts that each fit in a message. */

@@ -102,7 +102,7 @@ import {
 } from "../../terms/queue-term.ts";
 import { termFromMessage } from "../../terms/term-messages.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
-import { bytesBeyondReserve, type Charge, noCharge } from "../core/memory-charge.ts";
+import { exceedsReserve, type Charge, noCharge } from "../core/memory-charge.ts";
 import type { TicketParts } from "../core/ticket.ts";
 import { UncommittedEffects } from "../queue/uncommitted-effects.ts";
 import { Forwarder } from "./forwarder.ts";
@@ -542,7 +542,7 @@ export class QueuePod {
     if (memory !== undefined) {
       value.limit = chargeToMessage(memory.limit);
       value.others = chargeToMessage(memory.others);
-      const isTooLarge = bytesBeyondReserve(this.#replica.charge, memory) > 0;
+      const isTooLarge = exceedsReserve(this.#replica.charge, memory, "all");
       if (isTooLarge && this.#phase.name !== "backup") this.#replica.dropOld();
     }
     this.#filledUntilMs = nowMs + 2 * heartbeatMs;
@@ -567,7 +567,7 @@ export class QueuePod {
     // A backup already has about this queue, and shares its payloads with the fill.
     const memory = this.#phase.name === "backup" ? undefined : this.#components.memory?.();
     if (memory === undefined) return false;
-    const isUnfit = memory.isCritical || bytesBeyondReserve(charge, memory) > 0;
+    const isUnfit = memory.isCritical || exceedsReserve(charge, memory, "open");
     if (isUnfit) this.#outbox.push({ type: "fillDeclined", charge, memory });
     return isUnfit;
   }

@@ -91,7 +91,8 @@ export class Replica {
     const [old, fill] = [this.#snapshot?.charge ?? noCharge, this.#fill];
     if (fill === undefined) return old;
     const payloadBytes = Math.max(payloadOf(fill.charge), payloadOf(old) + fill.ownBytes);
-    return chargeOf(Math.max(old.heapBytes, fill.charge.heapBytes), payloadBytes);
+    const heapBytes = Math.max(old.heapBytes, fill.charge.heapBytes);
+    return chargeOf(heapBytes, payloadBytes, fill.charge.endedBytes);
   }
 
   /** Whether this message would begin a second replica, or a first. */

@@ -80,7 +80,8 @@ function isValidConfirmed({ index, limit, others }: Confirmed): boolean {
 }
 
 function isValidCharge(charge: Charge | undefined): boolean {
-  return charge === undefined || (isCounter(charge.heapBytes) && isCounter(charge.totalBytes));
+  if (charge === undefined) return true;
+  return [charge.heapBytes, charge.totalBytes, charge.endedBytes].every(isCounter);
 }
 
 function isValidForward({ round, adds, watched }: Forward): boolean {

@@ -28,7 +28,7 @@ describe("metrics of a demand", () => {
       'spillway_demand_pending_items{demand="echo"} 1',
     ]);
     expect(await values("spillway_demand_max_pending_items")).toEqual([
-      'spillway_demand_max_pending_items{demand="echo"} 10000',
+      'spillway_demand_max_pending_items{demand="echo"} 100000',
     ]);
     expect(await values("spillway_demand_pending_bytes")).toEqual([
       'spillway_demand_pending_bytes{demand="echo"} 100',

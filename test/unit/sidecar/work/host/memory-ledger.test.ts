@@ -135,23 +135,51 @@ describe("the Demands of a sidecar", () => {
     expect(await add("other", 100)).toMatchObject({ ok: true });
   });
 
-  test("drop dead items only when these keep an add out, and no more than it needs", async () => {
+  test("drop dead items when the pod is nearly full, also for an idle Demand", async () => {
     const { web, add, addDead, dead } = await twoDemands();
-    limitTo(12, web);
+    limitTo(16, web);
     await addDead(11);
     web.memory.set("ok");
     expect(dead()).toBe(11);
-    expect(await add("other", 2 * mib)).toMatchObject({ ok: false });
+    await add("other", 4 * mib);
     for (let count = 0; count < 9; count++) web.memory.set("ok");
     expect(dead()).toBe(9);
-    expect(await add("other", 2 * mib)).toMatchObject({ ok: true });
   });
 
-  test("drop dead items that have grown beyond the reserve", async () => {
+  test("leave dead items half of the charge, and refuse adds instead", async () => {
     const { web, add, addDead, dead } = await twoDemands();
-    await addDead(14);
-    limitTo(10, web);
-    for (let count = 0; count < 9; count++) await add("echo", 1);
-    expect(dead()).toBe(11);
+    limitTo(16, web);
+    await addDead(6);
+    for (let count = 0; count < 9; count++) await add("other");
+    web.memory.set("ok");
+    expect(await add("other")).toMatchObject({ refusal: { code: "QUEUE_FULL" } });
+    expect(dead()).toBe(6);
   });
+
+  test("drop more dead items when the charge is beyond the reserve", async () => {
+    const { web, add, addDead, dead } = await twoDemands();
+    await addDead(6);
+    await add("other", 3 * mib);
+    await add("other", 3 * mib);
+    limitTo(8, web);
+    for (let count = 0; count < 9; count++) web.memory.set("ok");
+    expect(dead()).toBe(2);
+  });
+});
+
+test("a pod takes a replica whose ended items do not fit, and the primary evicts them", async () => {
+  const pods = await ReplicatedPods.start();
+  const third = pods.role("forwarder");
+  const error = { code: "NO", message: "", retryable: false, details: "" };
+  for (let count = 0; count < 8; count++) {
+    await pods.value(third.work.add("echo", new Uint8Array(mib), {}));
+    await pods.work({ kind: "reject", error });
+  }
+  await pods.add(third);
+  limitTo(4, third);
+  await pods.kill(pods.role("backup"));
+  await pods.cluster.time.elapse(15_000);
+  expect(pods.role("backup")).toBe(third);
+  expect(pods.role("primary").node.demands.hosts.get("echo")?.report().counts.dead).toBe(3);
+  expect(openItems(pods)).toBe(1);
 });

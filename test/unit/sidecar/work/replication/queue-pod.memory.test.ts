@@ -46,13 +46,13 @@ test("the charge returns to nothing when the items and their outcomes are gone",
   for (const sequence of rig.queue.sequences())
     rig.give("a", { type: "cancel", call: 99, sequence });
   rig.wait(700_000);
-  expect(rig.queue.charge).toEqual({ heapBytes: 0, totalBytes: 0 });
+  expect(rig.queue.charge).toEqual(noCharge);
 });
 
 /** `c` has an old replica of 20 MiB, and has got most of a new one with `changed` other items. */
 function refilled(changed: number): PodsRig {
   const rig = encodedRig();
-  rig.limits.set("c", { heapBytes: 24 * mib, totalBytes: 24 * mib });
+  rig.limits.set("c", { ...noCharge, heapBytes: 24 * mib, totalBytes: 24 * mib });
   rig.limits.set("b", noCharge);
   for (let count = 0; count < 20; count++) rig.add("a", {}, mib);
   rig.isHeld = (from, to) => from === "c" || to === "c";
