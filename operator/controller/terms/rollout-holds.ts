@@ -19,7 +19,7 @@ import type { TermLoop } from "./term-loop.ts";
 export interface RolloutHoldsComponents {
   readonly cluster: ClusterCache;
   readonly sidecars: Pick<Sidecars, "stateOf">;
-  readonly terms: Pick<TermLoop, "noticeOf">;
+  readonly terms: Pick<TermLoop, "noticeOf" | "reconnectedAtMs">;
   readonly recorder: Pick<EventRecorder, "record">;
 }
 
@@ -91,13 +91,20 @@ export class RolloutHolds {
     const { demands, capabilities } = cluster.selecting(cached);
     const routes = new Set(capabilities.map(({ cachedSpec }) => cachedSpec?.summary?.route ?? ""));
     const served = [...routes].flatMap((route) => cluster.demandsOf(route));
-    const isHeard = (nodeId: string): boolean => sidecars.stateOf(nodeId)?.attached === true;
+    // A release is final, so a new leader does not decide it before it knows the members.
+    const isNewLeader = cluster.nowMs() < terms.reconnectedAtMs;
+    const isHeard = (nodeId: string): boolean =>
+      isNewLeader || sidecars.stateOf(nodeId)?.attached === true;
     for (const demand of new Set([...demands, ...served])) {
-      const { dedicated, hasStandbys } = demand.cachedSpec?.summary ?? {};
+      const { isReplicated, dedicated, hasStandbys } = demand.cachedSpec?.summary ?? {};
       const [notice, isProducer] = [terms.noticeOf(demand), doesSelect(demand, cached)];
       const pod = demandPodOf(demand, { cached, state }, true);
       const mayKeepQueue = dedicated === undefined && (isProducer || hasStandbys === true);
-      if (notice === undefined || pod === undefined || !mayKeepQueue) continue;
+      if (isReplicated !== true || pod === undefined || !mayKeepQueue) continue;
+      if (notice === undefined) {
+        if (isNewLeader && demand.term !== undefined) return { demand, reason: "copying" };
+        continue;
+      }
       // The first configuration decides, and it may be sent before the attach has been reviewed.
       if (state?.attached !== true) return { demand, reason: "unreachable" };
       const report = state.report?.demands.find((it) => it.resource?.uid === demand.metadata.uid);

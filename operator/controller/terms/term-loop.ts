@@ -110,6 +110,11 @@ export class TermLoop {
     return this.#queues.get(metadata.uid)?.observed ?? unreviewed;
   }
 
+  /** Until this time, a sidecar that is silent may only not have found the new leader yet. */
+  get reconnectedAtMs(): number {
+    return this.#components.leaderSinceMs() + reconnectMs;
+  }
+
   /** The last notice that the members of the term were sent. */
   noticeOf({ metadata }: CachedDemand): TermNotice | undefined {
     return this.#queues.get(metadata.uid)?.notice;
@@ -171,7 +176,7 @@ export class TermLoop {
   #queueOf(demand: CachedDemand): Queue {
     const known = this.#queues.get(demand.metadata.uid);
     if (known !== undefined) return known;
-    const authority = new TermAuthority(this.#components.leaderSinceMs() + reconnectMs);
+    const authority = new TermAuthority(this.reconnectedAtMs);
     authority.stored(demand.term && termFromStored(demand.term));
     const { namespace, uid } = demand.metadata;
     const stored = versionOf(demand);

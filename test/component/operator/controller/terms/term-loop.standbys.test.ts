@@ -126,3 +126,18 @@ test("a new pod is held until it reaches the primary, and an event says why", as
 test("a new pod is not held if no pod of its workload is ready", async () => {
   expect(isHeld(await rollOut({ areReady: false }))).toBe(false);
 });
+
+test("a new leader holds a pod until the members have had time to connect", async () => {
+  const [primary, backup] = [putPod("web-1"), putPod("web-2")];
+  const started = putPod("web-3", { isReady: false });
+  putDemand({ primary, backup });
+  reports(started, { reachesPrimary: false });
+  await rig.lead();
+  await isAssigned(started);
+  for (let second = 0; second < 30; second++) {
+    expect(isHeld(started)).toBe(true);
+    await rig.time.elapse(1_000);
+  }
+  await rig.time.elapse(15_000);
+  await rig.until(() => !isHeld(started), "the release");
+});
