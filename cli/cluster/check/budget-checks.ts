@@ -2,9 +2,11 @@
 import { formatSelector, selects } from "../../../resources/index.ts";
 import type { Budget, OwnResource, Workload } from "../resources.ts";
 import type { CheckLine } from "./check-line.ts";
+import { routeOf } from "./queue-checks.ts";
 
 export interface BudgetObjects {
   readonly demands: readonly OwnResource[];
+  readonly capabilities: readonly OwnResource[];
   /** Deployments and StatefulSets. */
   readonly workloads: readonly Workload[];
   readonly budgets: readonly Budget[];
@@ -16,14 +18,12 @@ const maxLines = 10;
  * Each line ends with a command. It selects the pods of the workload and not those of the Demand,
  * because Kubernetes never evicts a pod that has two budgets. A budget cannot help a single pod.
  */
-export function checkBudgets({ demands, workloads, budgets }: BudgetObjects): CheckLine[] {
-  const replicated = demands.filter(({ spec }) => {
-    const { durability = "Replicated", dedicated } = spec?.queue ?? {};
-    return durability === "Replicated" && dedicated === undefined;
-  });
+export function checkBudgets(objects: BudgetObjects): CheckLine[] {
+  const { demands, workloads, budgets } = objects;
+  const queues = demands.map((demand) => ({ demand, keepers: keepersOf(demand, objects) }));
   const texts = workloads.flatMap((workload) => {
     const { replicas = 1, selector } = workload.spec ?? {};
-    const demand = replicated.find((it) => covers(it, workload));
+    const demand = queues.find(({ keepers }) => keepers.includes(workload))?.demand;
     if (demand === undefined || selector === undefined || replicas < 2) return [];
     if (budgets.some((it) => covers(it, workload))) return [];
     const { namespace = "", name } = workload.metadata;
@@ -41,6 +41,17 @@ export function checkBudgets({ demands, workloads, budgets }: BudgetObjects): Ch
     subject: "budgets",
     text,
   }));
+}
+
+/** The workloads whose pods have the replicas. With fewer than two producers, workers have one. */
+function keepersOf(demand: OwnResource, { capabilities, workloads }: BudgetObjects): Workload[] {
+  const { durability = "Replicated", dedicated, standbys = true } = demand.spec?.queue ?? {};
+  if (durability !== "Replicated" || dedicated !== undefined) return [];
+  const producers = workloads.filter((it) => covers(demand, it));
+  const pods = producers.reduce((sum, { spec }) => sum + (spec?.replicas ?? 1), 0);
+  if (pods >= 2 || !standbys) return producers;
+  const serving = capabilities.filter((it) => routeOf(it) === routeOf(demand));
+  return workloads.filter((workload) => serving.some((it) => covers(it, workload)));
 }
 
 function covers({ metadata, spec }: Budget | OwnResource, workload: Workload): boolean {

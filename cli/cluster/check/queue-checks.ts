@@ -91,7 +91,8 @@ function mayStandBy(
   return (scale !== undefined && !producers.some(isTarget)) || otherPods.some(isWorker);
 }
 
-function routeOf({ metadata, spec: { contract } = {} }: OwnResource): string {
+/** It is the same for a Demand and the Capabilities that work for it. */
+export function routeOf({ metadata, spec: { contract } = {} }: OwnResource): string {
   return [metadata.namespace, contract?.json, contract?.request, contract?.response].join();
 }
 

@@ -249,7 +249,8 @@ async function podChecks(
           ...checkQueues({ demands, capabilities, deployments, statefulSets, pods }),
           ...(await skipIfForbidden("budgets", async () => {
             const budgets = (await access.list(types.budgets, { namespace })) ?? [];
-            return checkBudgets({ demands, workloads: [...deployments, ...statefulSets], budgets });
+            const workloads = [...deployments, ...statefulSets];
+            return checkBudgets({ demands, capabilities, workloads, budgets });
           })),
         ];
       })),

@@ -16,7 +16,8 @@ const demand = (name: string, queue = {}, adds = "mails") => ({
 
 function check(objects: Partial<BudgetObjects>) {
   const demands = [demand("mails"), demand("reports")];
-  return checkBudgets({ demands, workloads: [workload(2)], budgets: [], ...objects });
+  const none = { capabilities: [], budgets: [] };
+  return checkBudgets({ ...none, demands, workloads: [workload(2)], ...objects });
 }
 
 test("a workload without a budget gets one warning, with a command for its own selector", () => {
@@ -43,4 +44,18 @@ test("a budget of other pods or of another namespace does not count", () => {
     { metadata: { ...metadata, namespace: "other" }, spec: { selector } },
   ];
   expect(check({ budgets })).toHaveLength(1);
+});
+
+test("workers need a budget if they keep a replica, because there is only one producer", () => {
+  const labels = { app: "mailer" };
+  const spec = { replicas: 2, selector: { matchLabels: labels } };
+  const own = { ...metadata, name: "mailer" };
+  const workers = { metadata: own, spec: { ...spec, template: { metadata: { labels } } } };
+  const capabilities = [{ metadata: own, spec: { selector: spec.selector } }];
+  const one = { capabilities, workloads: [workload(1), workers] };
+  expect(check(one)).toMatchObject([{ text: withFacts("shop/mailer") }]);
+  expect(check({ ...one, demands: [demand("mails", { standbys: false })] })).toEqual([]);
+  expect(check({ ...one, workloads: [workload(2), workers] })).toMatchObject([
+    { text: withFacts("shop/web") },
+  ]);
 });
