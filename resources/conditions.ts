@@ -63,6 +63,8 @@ export const conditionReasons = {
     "The number of relief pods of a SessionTier or the zone of one is changing, and sessions are being copied.",
   ScaledToZero:
     "There is no work, so the Capability is scaled to zero. New items start its pods again.",
+  NoProducers:
+    "The selector of a Demand matches no running pod, and workers keep its queue. That is normal between the runs of a Job. Otherwise compare the selector with the labels of your pods.",
   Settled: "No change is under way.",
   AsExpected: "Nothing is missing.",
   SpecInvalid:

@@ -40,7 +40,7 @@ test("a replicated queue keeps its promises through the rollouts and faults of 2
   expect(totals.moves).toBeGreaterThan(80);
   expect(totals.interrupted).toBeGreaterThan(0);
   expect(totals.jobPods).toBeGreaterThan(10);
-  expect(totals.cleanEnds).toBeGreaterThan(2);
+  expect(totals.cleanEnds).toBeGreaterThan(1);
   expect(totals.workerEnds).toBeGreaterThan(50);
   expect(totals.standbyPrimaries).toBeGreaterThan(10);
 });

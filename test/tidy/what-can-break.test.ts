@@ -14,6 +14,7 @@ const harmless: ReadonlySet<ConditionReason> = new Set([
     "Valid",
     "Serving",
     "ScaledToZero",
+    "NoProducers",
     "Settled",
     "AsExpected",
     "Scaling",

@@ -265,8 +265,10 @@ const serving: ConditionValue = {
 };
 
 const servingAtStandbys: ConditionValue = {
-  ...serving,
-  message: "The selector matches no running pod, so nothing is added. Workers keep the queue.",
+  status: "True",
+  reason: "NoProducers",
+  message:
+    "The selector matches no running pod, so nothing is added. Workers keep the queue. If a producer should be running, compare spec.selector with its labels.",
 };
 
 const queuePaused: ConditionValue = {

@@ -28,7 +28,6 @@ import {
   type Dependencies,
 } from "./dependencies.ts";
 import type { SimDisk } from "./sim-disk.ts";
-import type { SimWorker } from "./sim-worker.ts";
 import { Ticker } from "./ticker.ts";
 
 /** The worker's end of a channel. */
@@ -68,7 +67,7 @@ export class SimPod extends SimProcess {
   readonly isEligible: boolean;
   readonly isOfJob: boolean;
   /** Present if the pod is a worker's. Both end together. */
-  readonly worker: SimWorker | undefined;
+  readonly worker: (ChannelEnd & { drain(): void }) | undefined;
   /** Whether a Capability selects this worker's pod. */
   isSelectedWorker = true;
   /** False once its program only waits for outcomes. */
