@@ -67,7 +67,7 @@ export class SimPod extends SimProcess {
   readonly isEligible: boolean;
   readonly isOfJob: boolean;
   /** Present if the pod is a worker's. Both end together. */
-  readonly worker: (ChannelEnd & { drain(): void }) | undefined;
+  readonly worker: (ChannelEnd & { drain(): void; end(): void }) | undefined;
   /** Whether a Capability selects this worker's pod. */
   isSelectedWorker = true;
   /** False once its program only waits for outcomes. */
