@@ -82,6 +82,7 @@
  * **Failures.**
  * - A pod is silent: its partner asks for a term without it. A pod that hears no third pod waits
  *   longer (witnesses.ts), or one that reaches only the authority would take the queue from all.
+ *   So does a stopping pod whose partner stays.
  * - The authority is unavailable: the pair continues. If one of them fails too, the queue waits.
  *   The pods that notice it try to reach the authority every second (`waitsForTerm`).
  * - Primary and backup have both ended: the authority names the pod with the newest old replica.
@@ -697,7 +698,9 @@ export class QueuePod {
     const isLastChoice = this.#witnesses.yieldsTo(backup);
     const move = this.#primary?.move;
     const spreads = move?.switchesOver === true && isSameMember(move.backup, backup);
-    return isLastChoice || spreads || this.isStopping || this.#log?.isFailing(nowMs) === true;
+    // On a busy node the authority says it many seconds before the preStop hook does.
+    const isStopping = this.isStopping || !this.#witnesses.isStaying(this.#components.self);
+    return isLastChoice || spreads || isStopping || this.#log?.isFailing(nowMs) === true;
   }
 
   #probe(nowMs: number): void {

@@ -15,6 +15,12 @@ export const patience = {
   backup: { witnessedMs: 5_000, aloneMs: 10_000 },
 } as const;
 
+/**
+ * A stopping pod bears the silence of a partner that stays for this long. On a busy node that pod
+ * may only be slow, and a queue that goes on without it would end with the stopping pod.
+ */
+const stoppingPatienceMs = 15_000;
+
 /** Within this time, a pod that replaces a stopping one appears in the authority's notice. */
 export const replacementWaitMs = 3_000;
 
@@ -103,6 +109,9 @@ export class Witnesses {
   givesUp(partner: Member, silence: { sinceMs: number; nowMs: number }, wait: Patience): boolean {
     if (this.hasEnded(partner)) return true;
     const hasWitness = this.#heardAtMs > silence.sinceMs + inFlightMs;
-    return silence.nowMs - silence.sinceMs >= (hasWitness ? wait.witnessedMs : wait.aloneMs);
+    const isStopping = this.#pods.get(this.#self)?.state === "stopping";
+    const waitMs = hasWitness ? wait.witnessedMs : wait.aloneMs;
+    const silentMs = silence.nowMs - silence.sinceMs;
+    return silentMs >= (isStopping && this.isStaying(partner) ? stoppingPatienceMs : waitMs);
   }
 }

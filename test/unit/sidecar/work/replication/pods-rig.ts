@@ -146,8 +146,17 @@ export class PodsRig {
 
   /** The authority says that a pod is on this host. */
   place(nodeId: string, host: string): void {
+    this.#list(nodeId, { host });
+  }
+
+  /** The authority says that a pod is stopping. Its sidecar has not been told to stop yet. */
+  delete(nodeId: string): void {
+    this.#list(nodeId, { state: "stopping" });
+  }
+
+  #list(nodeId: string, change: Partial<DemandPod>): void {
     const pod = this.#pods.get(nodeId);
-    if (pod !== undefined) pod.entry = { ...pod.entry, host };
+    if (pod !== undefined) pod.entry = { ...pod.entry, ...change };
     this.#tell();
     this.#settle();
   }

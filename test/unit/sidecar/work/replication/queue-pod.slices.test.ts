@@ -56,13 +56,31 @@ describe("a takeover in slices", () => {
     expect(rig.queue.tally().running).toBe(0);
   });
 
+  test("a pod that stops does not take the queue back from one that pauses", () => {
+    const rig = longQueue();
+    rig.set("ended", "b");
+    rig.set("stopping", "a");
+    waitForPrimary(rig, "c");
+    const { number } = rig.term;
+    rig.frozen = "c";
+    rig.wait(12_000);
+    expect(rig.term).toMatchObject({ number, primary: { nodeId: "c" } });
+  });
+
+  test("it begins when the pod is deleted, although the preStop hook comes later", () => {
+    const rig = longQueue();
+    rig.delete("a");
+    rig.wait(100);
+    expect(rig.pod("c").phase).toBe("restoring");
+  });
+
   test("a pod that hangs half-way is replaced, and then has a whole replica again", () => {
     const rig = longQueue();
     rig.set("stopping", "a");
     rig.wait(15_000);
     rig.isHeld = (_, __, { kind }) => kind.case === "changes";
     rig.frozen = "c";
-    rig.wait(11_000);
+    rig.wait(16_000);
     expect(rig.term.primary.nodeId).toBe("a");
     rig.frozen = undefined;
     rig.wait(100);
