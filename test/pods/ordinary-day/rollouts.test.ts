@@ -11,7 +11,7 @@ beforeAll(installOnControlNode);
 /** Starts a pod on each node that requests 500m, and keeps a core busy. */
 async function startNeighbours(day: Day): Promise<void> {
   const labels = { app: "neighbour", "spillway.dev/inject": "false" };
-  const env = { CORES: "1", SECONDS: "300" };
+  const env = { CORES: "1", SECONDS: "600" };
   const busy = { run: ["busy.ts"], labels, env, cpuRequest: "500m", graceSeconds: 1 };
   const pods = nodeNames().map((node) =>
     programPod(`busy-${node}`, { ...busy, node, restartPolicy: "Never" }),
@@ -61,7 +61,9 @@ test("a rollout whose new pods cannot reach the old waits, and loses nothing", a
   await day.expectNothingLost();
 });
 
-test("a rollout beside busy neighbours loses none of 9,400 items of 5 KB", async (context) => {
+test("a rollout beside busy neighbours loses none of 9,400 items of 5 KB", {
+  timeout: 720_000,
+}, async (context) => {
   const day = new Day(context, "busy");
   // On two nodes, the producers have both replicas, and no standby has one when the rollout begins.
   const spread = {
@@ -77,7 +79,8 @@ test("a rollout beside busy neighbours loses none of 9,400 items of 5 KB", async
   expect(await day.fill(9_400, 5_000)).toEqual({ added: 9_400, refusal: "" });
   await day.redundant((members) => members.every(({ app }) => app === "asks"));
   await startNeighbours(day);
-  await day.replaced(await day.restart("asks"), 240_000);
+  // A sidecar gets a few percent of a core here, so one copy of the queue may take 100 s.
+  await day.replaced(await day.restart("asks"), 540_000);
   await day.kubectl("delete", "pods", "-l", "app=neighbour", "--wait=false");
   await day.goesOn();
   await day.expectNothingLost();
