@@ -25,8 +25,8 @@ export const draining: WorkRefusal = {
 
 export type Phase =
   | { readonly name: "forwarder" }
-  /** `heardAtMs` is Infinity while the queue is quiescent. */
-  | { readonly name: "backup"; heardAtMs: number }
+  /** `heardAtMs` is Infinity while the queue is quiescent, and then `quiescentUntilMs`. */
+  | { readonly name: "backup"; heardAtMs: number; quiescentUntilMs?: number }
   | {
       readonly name: "restoring";
       /** It has only a part of the records yet. */

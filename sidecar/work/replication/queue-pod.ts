@@ -384,7 +384,7 @@ export class QueuePod {
         this.#outbox.send(term.primary.nodeId, { case: "forward", value }, nowMs);
       }
       const phase = this.#phase;
-      if (phase.name === "backup") this.#watchPrimary(term, phase.heardAtMs, nowMs);
+      if (phase.name === "backup") this.#watchPrimary(term, phase, nowMs);
       if ("primary" in phase) this.#lead(phase, term, { nowMs, isHeartbeat });
       if (isHeartbeat) this.#probe(nowMs);
       if (isHeartbeat && phase.name === "restoring" && term.backup !== undefined) {
@@ -498,7 +498,9 @@ export class QueuePod {
     else if (input.only === "ours") return;
     else if (phase.name === "backup" && nodeId === this.#term?.primary.nodeId) {
       // The connection has borne the silence for longer, unless it was reset.
-      if (phase.heardAtMs === Infinity) phase.heardAtMs = nowMs - probeAfterMs;
+      if (phase.heardAtMs !== Infinity) return;
+      phase.heardAtMs = nowMs - probeAfterMs;
+      phase.quiescentUntilMs = phase.heardAtMs;
     } else if ("deferred" in phase) phase.deferred.push(input);
     else this.#primary?.adds.forget(nodeId, nowMs);
   }
@@ -663,8 +665,11 @@ export class QueuePod {
     for (const input of deferred) this.take(input, nowMs);
   }
 
-  #watchPrimary(term: Term, sinceMs: number, nowMs: number): void {
-    if (this.#witnesses.givesUp(term.primary, { sinceMs, nowMs }, patience.backup)) {
+  #watchPrimary(term: Term, phase: Extract<Phase, { name: "backup" }>, nowMs: number): void {
+    const { heardAtMs: sinceMs, quiescentUntilMs } = phase;
+    // A primary that was idle is not slow from a takeover, and its connection has waited already.
+    const wait = { ...patience.backup, ...(sinceMs === quiescentUntilMs && { stoppingMs: 0 }) };
+    if (this.#witnesses.givesUp(term.primary, { sinceMs, nowMs }, wait)) {
       this.#request({ after: term, primary: this.#components.self, backup: undefined });
     }
   }

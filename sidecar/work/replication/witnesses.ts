@@ -7,19 +7,18 @@ import { type DemandPod, hasEnded, type Member } from "../../terms/queue-term.ts
 export interface Patience {
   readonly witnessedMs: number;
   readonly aloneMs: number;
+  /**
+   * The least time if it is stopping and its partner stays. On a busy node that pod may only be
+   * slow, and a queue that goes on without it would end with the stopping pod.
+   */
+  readonly stoppingMs: number;
 }
 
-/** The primary is quicker with a witness and slower without, so the better side asks first. */
+/** A pod with a witness always asks before its partner without one, so the better side goes on. */
 export const patience = {
-  primary: { witnessedMs: 3_000, aloneMs: 15_000 },
-  backup: { witnessedMs: 5_000, aloneMs: 10_000 },
+  primary: { witnessedMs: 3_000, aloneMs: 15_000, stoppingMs: 8_000 },
+  backup: { witnessedMs: 5_000, aloneMs: 10_000, stoppingMs: 12_000 },
 } as const;
-
-/**
- * A stopping pod bears the silence of a partner that stays for this long. On a busy node that pod
- * may only be slow, and a queue that goes on without it would end with the stopping pod.
- */
-const stoppingPatienceMs = 15_000;
 
 /** Within this time, a pod that replaces a stopping one appears in the authority's notice. */
 export const replacementWaitMs = 3_000;
@@ -111,7 +110,7 @@ export class Witnesses {
     const hasWitness = this.#heardAtMs > silence.sinceMs + inFlightMs;
     const isStopping = this.#pods.get(this.#self)?.state === "stopping";
     const waitMs = hasWitness ? wait.witnessedMs : wait.aloneMs;
-    const silentMs = silence.nowMs - silence.sinceMs;
-    return silentMs >= (isStopping && this.isStaying(partner) ? stoppingPatienceMs : waitMs);
+    const leastMs = isStopping && this.isStaying(partner) ? wait.stoppingMs : 0;
+    return silence.nowMs - silence.sinceMs >= Math.max(waitMs, leastMs);
   }
 }

@@ -48,6 +48,8 @@ export class Promises {
   mayCountLapses = true;
   /** Whether an add may be refused because a disk fails. */
   mayFailDisks = false;
+  /** A standby loses the Demand when the status is deleted, and refuses adds for a while. */
+  mayLoseStandbys = false;
   readonly #world: World;
   readonly #options: DemandOptions;
   readonly #times = new Map<number, Job>();
@@ -118,7 +120,10 @@ export class Promises {
     }
     if (reply.kind !== "added") {
       const code = reply.kind === "refused" ? reply.refusal.code : undefined;
-      const isAllowed = code === "QUEUE_AWAY" || (code === "STORAGE_FULL" && this.mayFailDisks);
+      const isAllowed =
+        code === "QUEUE_AWAY" ||
+        (code === "STORAGE_FULL" && this.mayFailDisks) ||
+        (code === "UNKNOWN_DEMAND" && this.mayLoseStandbys);
       this.#expect(isAllowed, "refusal", job, `got ${JSON.stringify(reply)}`);
       return;
     }

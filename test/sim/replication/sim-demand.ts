@@ -335,6 +335,7 @@ export class SimDemand {
       this.operator.leave(forMs);
       if (!random.chance(0.3)) return;
       this.operator.loseStatus();
+      this.dependencies.promises.mayLoseStandbys = this.dependencies.standbys !== "none";
       // The term is recovered only from the reports of all pods, also of those that back off.
       this.#hurtAll(world.nowMs + forMs + maxBackoffMs);
     };

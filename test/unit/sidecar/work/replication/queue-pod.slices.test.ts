@@ -63,7 +63,7 @@ describe("a takeover in slices", () => {
     waitForPrimary(rig, "c");
     const { number } = rig.term;
     rig.frozen = "c";
-    rig.wait(12_000);
+    rig.wait(11_000);
     expect(rig.term).toMatchObject({ number, primary: { nodeId: "c" } });
   });
 
