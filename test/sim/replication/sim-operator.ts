@@ -79,6 +79,8 @@ export class SimOperator {
     this.#awayUntilMs = this.#dependencies.world.nowMs + forMs;
     const backAtMs = this.#awayUntilMs + Math.min(forMs, maxBackoffMs);
     for (const id of this.#pods.keys()) this.#backAtMs.set(id, backAtMs);
+    // Its wait for the reports begins again with each start.
+    if (this.hasLostStatus && this.#authority.term === undefined) this.loseStatus();
   }
 
   /** The API server has a pod whose sidecar has not started, or no longer has one. */
