@@ -239,7 +239,10 @@ export class SimDemand {
       (it) => it === undefined || this.#forced.has(it.nodeId),
     );
     const isExcused = this.weather === "many" || (this.weather === "one" && isForced);
-    if (!isExcused && !this.mayEnd) {
+    // A first primary may stop before it hears of its term.
+    const { term: known } = this.pods.get(last.primary.nodeId)?.engine ?? {};
+    const hasBegun = isLoss(decision) || known?.queueId === last.queueId;
+    if (!isExcused && !this.mayEnd && hasBegun) {
       throw new Violation("queue-lost", `the queue was lost in term ${String(last.number)}`);
     }
     if (isLoss(decision)) this.#checkLoss(last, decision.cause);
