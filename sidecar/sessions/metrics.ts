@@ -109,6 +109,12 @@ export const tierMetrics = declareMetrics("sidecar/sessions", {
     help: "Invalidations that a front did not confirm, so that this pod waited up to 1 s for the end of its lease.",
     labels: tier,
   },
+  overloadRefusals: {
+    kind: "counter",
+    name: "spillway_relief_overload_refusals_total",
+    help: "Calls that this pod refused, because they could not start within 4.5 s.",
+    labels: tier,
+  },
   reliefEpoch: {
     kind: "gauge",
     name: "spillway_relief_epoch",
@@ -157,7 +163,7 @@ export function collectTierMetrics(tiers: Tiers, metrics: Metrics): void {
       if (stats === undefined) continue;
       primaryPartitions.set({ tier: name }, stats.primaryPartitions);
       partitionsWithoutPrimary.set({ tier: name }, stats.partitionsWithoutPrimary);
-      for (const key of ["termsWon", "invalidations", "leaseWaits"] as const) {
+      for (const key of ["termsWon", "invalidations", "leaseWaits", "overloadRefusals"] as const) {
         handles[key].inc({ tier: name }, counterIncrease(stats[key], lastStats.get(name)?.[key]));
       }
       lastStats.set(name, stats);

@@ -1,6 +1,9 @@
 /** The faults of a recorded history. Its seed decides which happen, to whom, when and how long. */
+import { SessionCacheManager } from "../../clients/typescript/index.ts";
+import { limitCpu } from "../support/cpu-limit.ts";
 import type { SeededRandom } from "../support/seeded-random.ts";
 import type { TierProcesses } from "../support/tier-processes.ts";
+import { WriteLoad } from "../support/write-load.ts";
 
 /** The program of a front. */
 export interface Program {
@@ -45,6 +48,7 @@ export const faultFamilies = [
   "partition",
   "members",
   "table",
+  "overload",
 ] as const;
 
 const everyone = ({ tier }: Scene): string[] => [...tier.fronts, ...tier.relays, ...tier.reliefs];
@@ -122,6 +126,18 @@ const killAll = kind("SIGKILL", "is killed with all other relief pods", async ({
   all(...(await Promise.all(tier.reliefs.map((name) => end(tier, name, "SIGKILL"))))),
 );
 
+const overload = kind("overload", "is overloaded with all other relief pods", ({ tier }) => {
+  const pids = tier.reliefs.map((name) => tier.pidOf(name));
+  const limit = limitCpu(pids, 100);
+  const clients = tier.fronts.map((it) => new SessionCacheManager({ sidecar: tier.sidecarOf(it) }));
+  const load = new WriteLoad(clients, { inFlight: 3_000 });
+  return async () => {
+    await load.stop();
+    limit[Symbol.dispose]();
+    await Promise.all(clients.map((it) => it.close()));
+  };
+});
+
 /** The first fault of a history. They take turns, so that a few histories have all families. */
 const firstFaults = [
   resize,
@@ -130,6 +146,7 @@ const firstFaults = [
   replace,
   ...ofRelief.slice(4),
   killAll,
+  overload,
 ];
 
 /**
@@ -152,7 +169,7 @@ export function planFaults(
     planned.push({ kind, victim, peer, atMs, durationMs: random.integer(leastMs, longestMs) });
   };
   const first = firstFaults[random.seed % firstFaults.length] ?? resize;
-  plan(first, staying, random.integer(500, 1_500));
+  plan(first, staying, random.integer(500, 1_500), first === overload ? 3_000 : 300);
   if (first !== killAll && random.chance(0.5)) {
     plan(random.pick(ofRelief), staying, random.integer(1_500, 4_000));
   }

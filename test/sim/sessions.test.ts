@@ -55,3 +55,9 @@ test("a power cut loses only the last writes, only with two owners, and is repor
 test("the same seed gives the same run", () => {
   expect(runSessionsSimulation(7)).toEqual(runSessionsSimulation(7));
 });
+
+test("a burst on slow processors makes writes wait or refuses them, and deposes nobody", () => {
+  const { violation, facts } = runSessionsSimulation(835);
+  expect(violation).toBeUndefined();
+  expect(facts.burst?.refused).toBeGreaterThan(0);
+});

@@ -56,6 +56,7 @@ export function readFrontBatch(from: WireReader, end: number): pb.FrontBatch {
 
 export function writeFrontMessage(to: WireWriter, it: Init<pb.FrontMessage>): number {
   const end = to.size;
+  if (it.startWithinMs !== undefined) to.uint32(160, it.startWithinMs);
   if (it.kind?.case === "scan") to.uint32(122, writeScan(to, it.kind.value));
   if (it.kind?.case === "search") to.uint32(114, writeSearch(to, it.kind.value));
   if (it.kind?.case === "change") to.uint32(106, writeChange(to, it.kind.value));
@@ -75,10 +76,11 @@ export function writeFrontMessage(to: WireWriter, it: Init<pb.FrontMessage>): nu
 }
 
 export function readFrontMessage(from: WireReader, end: number): pb.FrontMessage {
-  from.count(2);
-  const it: pb.FrontMessage = { $typeName: "spillway.sessions.v1.FrontMessage", id: 0, kind: noCase };
+  from.count(3);
+  const it: pb.FrontMessage = { $typeName: "spillway.sessions.v1.FrontMessage", id: 0, startWithinMs: undefined, kind: noCase };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.id = from.double(); break;
+    case 160: it.startWithinMs = from.uint32(); break;
     case 18: it.kind = { case: "confirm", value: readSignal(from, from.end()) }; break;
     case 26: it.kind = { case: "goodbye", value: readSignal(from, from.end()) }; break;
     case 34: it.kind = { case: "subscribe", value: readSignal(from, from.end()) }; break;
@@ -336,6 +338,7 @@ export function readReliefBatch(from: WireReader, end: number): pb.ReliefBatch {
 
 export function writeReliefMessage(to: WireWriter, it: Init<pb.ReliefMessage>): number {
   const end = to.size;
+  if (it.kind?.case === "overloaded") to.uint32(146, writeSignal(to, it.kind.value));
   if (it.kind?.case === "unknown") to.uint32(138, writeSignal(to, it.kind.value));
   if (it.kind?.case === "moved") to.uint32(130, writeSignal(to, it.kind.value));
   if (it.kind?.case === "scanned") to.uint32(122, writeScanned(to, it.kind.value));
@@ -377,6 +380,7 @@ export function readReliefMessage(from: WireReader, end: number): pb.ReliefMessa
     case 122: it.kind = { case: "scanned", value: readScanned(from, from.end()) }; break;
     case 130: it.kind = { case: "moved", value: readSignal(from, from.end()) }; break;
     case 138: it.kind = { case: "unknown", value: readSignal(from, from.end()) }; break;
+    case 146: it.kind = { case: "overloaded", value: readSignal(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;

@@ -21,6 +21,7 @@ import {
   type RouterEffect,
   type RouterInput,
   type RouterResult,
+  type UnavailableCause,
 } from "../protocol/router.ts";
 import { hashOfKey } from "../session-keys.ts";
 import type { TierListener } from "../session-values.ts";
@@ -115,6 +116,7 @@ export class FrontHost {
   #disconnectedAtMs: number;
   /** When a call last found no primary. -Infinity: one has found it since. */
   #failedAtMs = -Infinity;
+  #overloadedAtMs = -Infinity;
 
   constructor(
     tier: Pick<TierHost, "name" | "table">,
@@ -176,6 +178,13 @@ export class FrontHost {
   /** Whether the tier has relays, and this front is connected to none. */
   get lacksRelay(): boolean {
     return this.#channels.lacksRelay;
+  }
+
+  /** The likely reason why a request that needs several calls has just failed. */
+  get failureCause(): UnavailableCause | undefined {
+    if (this.lacksRelay) return "noRelay";
+    const nowMs = this.#components.machineClock.nowMs();
+    return nowMs - this.#overloadedAtMs < callTimeoutMs ? "overloaded" : undefined;
   }
 
   /**
@@ -353,13 +362,16 @@ export class FrontHost {
 
   #withCause(result: RouterResult): RouterResult {
     return result.type === "unavailable" && this.lacksRelay
-      ? { ...result, lacksRelay: true }
+      ? { ...result, cause: "noRelay" }
       : result;
   }
 
   #done(id: number, result: RouterResult): void {
-    if (result.type === "unavailable") this.#failedAtMs = this.#components.machineClock.nowMs();
-    else if (result.type !== "unknown") this.#failedAtMs = -Infinity;
+    if (result.type === "unavailable") {
+      const nowMs = this.#components.machineClock.nowMs();
+      if (result.cause === "overloaded") this.#overloadedAtMs = nowMs;
+      else this.#failedAtMs = nowMs;
+    } else if (result.type !== "unknown") this.#failedAtMs = -Infinity;
     // A decoded value is a view of the channel's buffer, which is reused.
     const value = result.type === "session" && result.value && Buffer.from(result.value);
     const own = result.type === "scanned" ? { ...result, page: Buffer.from(result.page) } : result;

@@ -5,15 +5,20 @@ import { endedSession, versionConflict, unknownSession } from "../session-refusa
 
 type Refused = { readonly ok: false; readonly refusal: Refusal };
 
-/**
- * @param effect a sentence on whether the call has changed anything.
- * @param lacksRelay whether the front is connected to none of the tier's relays.
- */
-export function sessionsUnavailable(effect: string, lacksRelay = false): Refused {
-  const cause = lacksRelay
-    ? "None of the SessionTier's relays can be reached."
-    : "The SessionTier's relief pods do not respond.";
-  const detail = `${cause} ${effect} Try again in a second.`;
+const causes = {
+  silent: "The SessionTier's relief pods do not respond.",
+  noRelay: "None of the SessionTier's relays can be reached.",
+  overloaded:
+    "The SessionTier is overloaded: the call could not start within 4.5 s. Send fewer calls at " +
+    "once, or raise the CPU in relief.pods.resources.",
+} as const;
+
+/** @param effect a sentence on whether the call has changed anything. */
+export function sessionsUnavailable(
+  effect: string,
+  cause: keyof typeof causes = "silent",
+): Refused {
+  const detail = `${causes[cause]} ${effect} Try again in a second.`;
   return { ok: false, refusal: { code: "SESSIONS_AWAY", detail, retryAfterMs: 1_000 } };
 }
 
@@ -34,9 +39,9 @@ export const notAString = refusal(
   "The id names a Redis hash. Use it through the Redis listener, or delete it.",
 );
 
+const unchanged = "Nothing was changed.";
 /** No primary has carried the call out. */
-export const unavailable = sessionsUnavailable("Nothing was changed.");
-const noRelay = sessionsUnavailable("Nothing was changed.", true);
+export const unavailable = sessionsUnavailable(unchanged);
 const unknown = sessionsUnavailable("The change may have been saved, or may still take effect.");
 
 /**
@@ -44,7 +49,7 @@ const unknown = sessionsUnavailable("The change may have been saved, or may stil
  * @param revoked the refusal for a revoked id, which differs between reads and writes.
  */
 export function refusalOf(result: RouterResult, revoked: Refused): Refused {
-  if (result.type === "unavailable") return result.lacksRelay === true ? noRelay : unavailable;
+  if (result.type === "unavailable") return sessionsUnavailable(unchanged, result.cause);
   if (result.type !== "refused") return unknown;
   const refusals = {
     none: unknownSession,

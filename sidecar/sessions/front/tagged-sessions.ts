@@ -18,10 +18,10 @@ const inFlight = { calls: 32, bytes: 1_048_576 } as const;
 /** The searches of one revocation. */
 const maxPasses = 16;
 
-const listFailed = ({ lacksRelay }: FrontHost) =>
-  sessionsUnavailable("The list may be incomplete, so none is returned.", lacksRelay);
-const revocationFailed = ({ lacksRelay }: FrontHost) =>
-  sessionsUnavailable("Some sessions of the tag may have been revoked.", lacksRelay);
+const listFailed = (front: FrontHost) =>
+  sessionsUnavailable("The list may be incomplete, so none is returned.", front.failureCause);
+const revocationFailed = (front: FrontHost) =>
+  sessionsUnavailable("Some sessions of the tag may have been revoked.", front.failureCause);
 
 /** A tag in the form that the relief pods use, and the prefix of the only database that counts. */
 export interface TagInDatabase {

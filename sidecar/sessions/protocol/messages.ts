@@ -129,6 +129,8 @@ export type CallResult =
   | { readonly type: "scanned"; readonly page: Uint8Array }
   /** This pod cannot serve the call now. It has had no effect, and may be sent again. */
   | { readonly type: "moved" }
+  /** The call could not start in time, and has had no effect. */
+  | { readonly type: "overloaded" }
   /** The call may take effect, at most once, and perhaps much later. */
   | { readonly type: "unknown" };
 
@@ -145,7 +147,13 @@ export interface KeyEvent {
 /** From a front. */
 export type FrontMessage =
   /** Without a call it only renews the lease. */
-  | { readonly type: "request"; readonly id: number; readonly call?: Call }
+  | {
+      readonly type: "request";
+      readonly id: number;
+      readonly call?: Call;
+      /** For how long the call may wait for its turn. Absent: there is no limit. */
+      readonly startWithinMs?: number | undefined;
+    }
   /** The entries of the oldest unconfirmed invalidation are gone. */
   | { readonly type: "confirm" }
   /** Starts the events of this channel. The response is `missed`. */

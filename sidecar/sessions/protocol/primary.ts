@@ -7,8 +7,14 @@
  * Reads wait in the same queue, so nobody sees a record before the write of it could be
  * acknowledged.
  *
- * Under overload calls wait here, and not at the backend, where a slow write would end the term.
- * The calls that use the backend at once are limited. One that waits for a holder does not count.
+ * **Overload.** Calls wait here, where that costs nothing, and not among the votes and
+ * acknowledgements, where it would end terms.
+ * - Calls start in *slices*. After each, the primary yields until the host has handled all that has
+ *   arrived meanwhile. So the more slowly a pod responds, the fewer calls it admits.
+ * - The calls that use the backend at once are limited. One that waits for a holder does not count.
+ *   The limit shrinks with each slow response, so that a fast pod does not flood slow owners.
+ * - The channels take turns, so that the burst of one front does not hold up the others.
+ * - A call that cannot start within the time that its front has given it is refused.
  */
 import { laterStamp, noStamp } from "../../../runtime/pure/stamp.ts";
 import { partitionOf } from "../store/records/index.ts";
@@ -30,7 +36,7 @@ import { type Plan, planCall } from "./plan-call.ts";
 export interface PrimarySettings {
   readonly lifetime: RecordContext["lifetime"];
   readonly redis?: RecordContext["redis"];
-  /** The limit of calls that use the backend at once. @default no limit */
+  /** A lower limit of the calls that use the backend at once. */
   readonly maxInFlight?: number;
 }
 
@@ -44,7 +50,12 @@ export interface PrimaryOptions extends PrimarySettings {
   readonly maxHeldKeys: number;
   /** Fronts may use a cache entry for this long. Undefined: until it is invalidated. */
   readonly maxCacheMs?: number | undefined;
-  readonly emit: (request: BackendRequest) => void;
+  /** A call that uses the backend for longer is slow. @default none is */
+  readonly slowMs?: number | undefined;
+  /** It yields after it has started this many calls. @default it never does */
+  readonly sliceCalls?: number | undefined;
+  /** After `yield`, call `resume` behind all inputs that have arrived. */
+  readonly emit: (request: BackendRequest | { readonly type: "yield" }) => void;
   /** Called when a write that gives an event has been stored. */
   readonly onEvent?: (event: KeyEvent) => void;
 }
@@ -55,10 +66,18 @@ export interface Caller {
   readonly id: number;
 }
 
+/** Counters since the start. */
+export interface PrimaryStats {
+  /** Calls that were refused, because they could not start in time. */
+  readonly overloadRefusals: number;
+}
+
 interface Running extends Caller {
   readonly call: KeyCall;
+  readonly startByMs: number;
   readonly partition: number;
   term: number;
+  startedAtMs: number;
   plan: Plan | undefined;
   /** Undefined until the backend has responded. */
   stored: Stored | undefined;
@@ -78,6 +97,12 @@ const evictedShare = 0.01;
 /** Memory for the calls that wait or run, and the cost of a call beside its value. */
 const callMemory = { allBytes: 64 * 1_048_576, channelBytes: 20 * 1_048_576, callBytes: 1_024 };
 
+/** The limit of calls at the backend halves in a slow round trip, and grows slowly again. */
+const window = { min: 8, first: 64, max: 256, perSlowCall: -1 / 2, perFastCall: 1 / 8 } as const;
+
+/** Late calls are looked for at most this often. */
+const sweepMs = 100;
+
 const moved: CallResult = { type: "moved" };
 
 /** The calls of one relief pod. */
@@ -87,12 +112,16 @@ export class Primary implements BackendClient {
   readonly #queues = new Map<string, Running[]>();
   readonly #running = new Map<string, Running>();
   readonly #resignations = new Set<Resignation>();
-  /** The keys whose next call waits for the backend, the oldest first. */
-  readonly #blocked = new Set<string>();
+  /** The keys whose next call waits for admission, by its channel. The first of each is next. */
+  readonly #blocked = new Map<number, Set<string>>();
   /** The memory of each channel that has calls. */
   readonly #channelBytes = new Map<number, number>();
   #allBytes = 0;
   #inFlight = 0;
+  #window: number = window.first;
+  #startedInSlice = 0;
+  #sweepAtMs = Infinity;
+  #overloadRefusals = 0;
   #settings: PrimarySettings;
   #lastVersion = noStamp;
 
@@ -110,14 +139,46 @@ export class Primary implements BackendClient {
     this.#settings = settings;
   }
 
-  call(caller: Caller, call: KeyCall, nowMs: number): void {
-    const { channel, id } = caller;
+  get stats(): PrimaryStats {
+    return { overloadRefusals: this.#overloadRefusals };
+  }
+
+  nextDeadlineMs(): number {
+    return this.#sweepAtMs;
+  }
+
+  /** Refuses the calls that are late. */
+  advance(nowMs: number): void {
+    if (nowMs < this.#sweepAtMs) return;
+    let firstMs = Infinity;
+    for (const [key, queue] of this.#queues) {
+      const { late = [], timely = [] } = Object.groupBy(queue, ({ startByMs }) =>
+        startByMs <= nowMs ? "late" : "timely",
+      );
+      this.#queues.set(key, timely);
+      this.#overloadRefusals += late.length;
+      for (const it of late) this.#respond(it, { type: "overloaded" }, false, nowMs);
+      for (const it of timely) firstMs = Math.min(firstMs, it.startByMs);
+    }
+    this.#sweepAtMs = Math.max(firstMs, nowMs + sweepMs);
+  }
+
+  /** Begins the next slice. */
+  resume(nowMs: number): void {
+    this.#startedInSlice = 0;
+    this.#admit(nowMs);
+  }
+
+  call(caller: Caller & { readonly startByMs?: number }, call: KeyCall, nowMs: number): void {
+    const { channel, id, startByMs = Infinity } = caller;
     const running = {
       channel,
       id,
       call,
+      startByMs,
       partition: partitionOf(call.key),
       term: 0,
+      startedAtMs: Infinity,
       plan: undefined,
       stored: undefined,
       isInvalidated: true,
@@ -133,6 +194,7 @@ export class Primary implements BackendClient {
       this.#queues.set(call.key, [running]);
       this.#startNext(call.key, nowMs);
     }
+    if (running.term === 0) this.#sweepAtMs = Math.min(this.#sweepAtMs, startByMs + sweepMs);
   }
 
   loaded(key: string, found: Loaded, nowMs: number): void {
@@ -141,7 +203,7 @@ export class Primary implements BackendClient {
     const { call, term, channel } = running;
     const { leases, epochMsOf, emit } = this.#options;
     if (found === undefined || !this.#leads(running)) {
-      this.#leaveBackend(nowMs);
+      this.#leaveBackend(running, nowMs);
       this.#finish(running, moved, nowMs);
       return;
     }
@@ -154,7 +216,7 @@ export class Primary implements BackendClient {
     };
     const plan = planCall(call, term, context);
     if (plan.record === undefined) {
-      this.#leaveBackend(nowMs);
+      this.#leaveBackend(running, nowMs);
       this.#finish(running, plan.result, nowMs);
       return;
     }
@@ -180,7 +242,7 @@ export class Primary implements BackendClient {
     // The backend may now have a record of the current term that must not be served.
     if (result === "unknown")
       this.#options.election.endTerm(running.partition, running.term, nowMs);
-    this.#leaveBackend(nowMs);
+    this.#leaveBackend(running, nowMs);
     this.#finishWrite(running, nowMs);
   }
 
@@ -217,35 +279,55 @@ export class Primary implements BackendClient {
     leases.respond(channel, response, mayCache ? call.key : undefined, nowMs);
   }
 
-  get #isBackendBusy(): boolean {
-    return this.#inFlight >= (this.#settings.maxInFlight ?? Infinity);
+  get #isBusy(): boolean {
+    const isSliceOver = this.#startedInSlice === this.#options.sliceCalls;
+    const maxInFlight = Math.min(this.#window, this.#settings.maxInFlight ?? Infinity);
+    return isSliceOver || this.#inFlight >= maxInFlight;
   }
 
-  #leaveBackend(nowMs: number): void {
+  #leaveBackend({ startedAtMs }: Running, nowMs: number): void {
+    const isSlow = nowMs - startedAtMs > (this.#options.slowMs ?? Infinity);
+    // A call that the own store has served, or that had few beside it, does not test the limit.
+    if (isSlow || (nowMs > startedAtMs && this.#inFlight >= this.#window)) {
+      const wanted = this.#window + (isSlow ? window.perSlowCall : window.perFastCall);
+      this.#window = Math.max(window.min, Math.min(wanted, window.max));
+    }
     this.#inFlight -= 1;
+    this.#admit(nowMs);
+  }
+
+  #admit(nowMs: number): void {
     if (this.#blocked.size === 0) return;
-    for (const key of this.#blocked) {
-      if (this.#isBackendBusy) return;
-      this.#blocked.delete(key);
+    // The loop meets a channel again after it has moved to the end.
+    for (const [channel, keys] of this.#blocked) {
+      if (this.#isBusy) return;
+      const [key = ""] = keys;
+      keys.delete(key);
+      this.#blocked.delete(channel);
+      if (keys.size > 0) this.#blocked.set(channel, keys);
       this.#startNext(key, nowMs);
     }
   }
 
   #startNext(key: string, nowMs: number): void {
-    const { election, emit } = this.#options;
+    const { election, emit, sliceCalls } = this.#options;
     const queue = this.#queues.get(key) ?? [];
     const [next] = queue;
     const term = next === undefined ? 0 : election.termOf(next.partition);
     if (next === undefined || term === 0) {
       this.#queues.delete(key);
       for (const waiting of queue) this.#respond(waiting, moved, false, nowMs);
-    } else if (this.#isBackendBusy) this.#blocked.add(key);
-    else {
+    } else if (this.#isBusy) {
+      const keys = this.#blocked.get(next.channel) ?? new Set();
+      this.#blocked.set(next.channel, keys.add(key));
+    } else {
       queue.shift();
       next.term = term;
+      next.startedAtMs = nowMs;
       this.#inFlight += 1;
       this.#running.set(key, next);
       emit({ type: "load", key, term });
+      if ((this.#startedInSlice += 1) === sliceCalls) emit({ type: "yield" });
     }
   }
 

@@ -38,6 +38,7 @@
  *   copies records and terms from all other owners. sessions/ring/owner.ts explains both, and how a
  *   pod that has been replaced is kept out.
  * - Two owners lose power or their stores at once: the last writes may be lost, which is reported.
+ * - A pod is overloaded: calls wait for their turn, or are refused unchanged. Terms go on.
  * - No majority is left: calls fail, and never say "not found".
  *
  * **Backends.** This describes a tier whose relief pods store the records (ring-backend.ts).
@@ -66,10 +67,16 @@ import {
 import { Subscribers } from "./events.ts";
 import { type ChannelEffect, type LeaseStats, Leases } from "./leases.ts";
 import type { CallResult, FrontMessage, KeyEvent } from "./messages.ts";
-import { type Caller, Primary, type PrimaryOptions, type PrimarySettings } from "./primary.ts";
+import {
+  type Caller,
+  Primary,
+  type PrimaryOptions,
+  type PrimarySettings,
+  type PrimaryStats,
+} from "./primary.ts";
 import { RingBackend, type RingBackendOptions } from "./ring-backend.ts";
 import { ServerBackend } from "./server-backend.ts";
-import { serverCacheMs } from "./timing.ts";
+import { heartbeatMs, serverCacheMs } from "./timing.ts";
 
 /** Between relief pods. Messages may be lost, but none is delivered to a later process. */
 export type PeerMessage =
@@ -90,6 +97,8 @@ export type ReliefInput =
   | ServerInput
   /** The result of a `scan` effect. */
   | { readonly type: "scanned"; readonly caller: Caller; readonly result: CallResult }
+  /** The response to `yield`. */
+  | { readonly type: "resume" }
   /** Hands all partitions over. */
   | { readonly type: "stop" };
 
@@ -99,6 +108,8 @@ export type ReliefEffect =
   | ServerEffect
   /** A scan takes its own time, so the host carries it out. */
   | { readonly type: "scan"; readonly caller: Caller; readonly request: Uint8Array }
+  /** Give `resume` behind all inputs that have arrived by now. */
+  | { readonly type: "yield" }
   /** For this process. The subscribed fronts get it by `send`. */
   | KeyEvent
   | { readonly type: "peer"; readonly to: NodeId; readonly message: PeerMessage };
@@ -107,7 +118,7 @@ export type ReliefEffect =
 export interface ReliefOptions
   extends OwnerComponents,
     PrimarySettings,
-    Pick<PrimaryOptions, "epochMsOf" | "maxHeldKeys">,
+    Pick<PrimaryOptions, "epochMsOf" | "maxHeldKeys" | "sliceCalls">,
     Pick<RingBackendOptions, "knowsTime" | "isFullFor"> {
   /** The partitions that are used, in ascending order. */
   readonly partitions: readonly number[];
@@ -116,7 +127,7 @@ export interface ReliefOptions
 }
 
 /** The statistics of a relief pod. */
-export interface ReliefStats extends ElectionStats, LeaseStats {}
+export interface ReliefStats extends ElectionStats, LeaseStats, PrimaryStats {}
 
 type Step = ElectionEffect | BackendRequest | ReliefEffect;
 
@@ -149,6 +160,8 @@ export class ReliefEngine {
       election: this.#election,
       leases: this.#leases,
       maxCacheMs: options.hasServer === true ? serverCacheMs : undefined,
+      // A vote waits as long as a record does. An external store delays no vote, and may be far.
+      slowMs: options.hasServer === true ? undefined : heartbeatMs,
       emit,
       onEvent: (event) => {
         emit(event);
@@ -162,7 +175,13 @@ export class ReliefEngine {
     this.#backend =
       options.hasServer === true
         ? new ServerBackend({ ...options, client, endTerms, emit })
-        : new RingBackend({ ...options, client, owner: this.#owner, send });
+        : new RingBackend({
+            ...options,
+            client,
+            owner: this.#owner,
+            election: this.#election,
+            send,
+          });
   }
 
   /** The newest epoch that this pod knows. */
@@ -201,7 +220,7 @@ export class ReliefEngine {
   }
 
   stats(nowMs: number): ReliefStats {
-    return { ...this.#election.stats(nowMs), ...this.#leases.stats };
+    return { ...this.#election.stats(nowMs), ...this.#leases.stats, ...this.#primary.stats };
   }
 
   nextDeadlineMs(): number {
@@ -210,11 +229,13 @@ export class ReliefEngine {
       this.#backend.nextDeadlineMs(),
       this.#election.nextDeadlineMs(),
       this.#leases.nextDeadlineMs(),
+      this.#primary.nextDeadlineMs(),
     );
   }
 
   advance(nowMs: number): readonly ReliefEffect[] {
     const effects = this.#endLapsedTerms(nowMs);
+    this.#primary.advance(nowMs);
     this.#leases.advance(nowMs);
     this.#fromOwner(this.#owner.advance(nowMs), "owner", nowMs);
     this.#backend.advance(nowMs);
@@ -250,6 +271,9 @@ export class ReliefEngine {
         break;
       case "scanned":
         this.#respond(input.caller, input.result, nowMs);
+        break;
+      case "resume":
+        this.#primary.resume(nowMs);
         break;
       case "stop":
         this.#isStopping = true;
@@ -295,7 +319,7 @@ export class ReliefEngine {
     else if (message.type === "subscribe") this.#subscribers.add(channel);
     else if (message.type === "unsubscribe") this.#subscribers.remove(channel);
     else {
-      const { id, call } = message;
+      const { id, call, startWithinMs = Infinity } = message;
       this.#subscribers.requested(channel);
       if (call === undefined)
         this.#leases.respond(channel, { type: "response", id }, undefined, nowMs);
@@ -305,7 +329,7 @@ export class ReliefEngine {
         this.#backend.search(call, respond, nowMs);
       } else if (call.type === "scan") {
         this.#steps.push({ type: "scan", caller: { channel, id }, request: call.request });
-      } else this.#primary.call({ channel, id }, call, nowMs);
+      } else this.#primary.call({ channel, id, startByMs: nowMs + startWithinMs }, call, nowMs);
     }
   }
 

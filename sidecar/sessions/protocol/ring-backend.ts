@@ -18,11 +18,13 @@ import type {
   OnSearched,
   StoreRequest,
 } from "./backend.ts";
+import type { Election } from "./election.ts";
 import type { CallResult, SearchCall } from "./messages.ts";
 
 /** The dependencies of the ring's backend. */
 export interface RingBackendOptions {
   readonly owner: Pick<Owner, "view" | "termOf">;
+  readonly election: Pick<Election, "termOf">;
   /** This pod's own store. */
   readonly store: RecordStore;
   readonly client: BackendClient;
@@ -45,7 +47,7 @@ export class RingBackend implements Backend {
 
   constructor(options: RingBackendOptions) {
     this.#options = options;
-    this.#coordinator = new Coordinator(options.owner.view);
+    this.#coordinator = new Coordinator(options.owner.view, (it) => options.election.termOf(it));
   }
 
   load({ key, term }: LoadRequest, nowMs: number): void {

@@ -12,6 +12,9 @@
  * A primary does not invalidate the front that writes. That front drops its entry before it sends
  * the write, and caches only the response to its last request for a key.
  *
+ * A call must start well before its deadline, here and at the primary. Otherwise it is refused,
+ * so that no write is still running when its caller gives up.
+ *
  * A front that *rests* lets its leases lapse. That only hides its entries, and it still confirms
  * invalidations. The next read is a miss, whose response shows all entries of that pod again.
  *
@@ -50,13 +53,13 @@ export interface CacheEntry {
   readonly isHash?: boolean | undefined;
 }
 
-/**
- * `unavailable`: no primary was found in time, and the call has had no effect. The host adds
- * `lacksRelay` if it is connected to none of the tier's relays.
- */
+/** The host adds `noRelay` if it is connected to none of the tier's relays. */
+export type UnavailableCause = "overloaded" | "noRelay";
+
+/** `unavailable`: the call has had no effect. Without a cause, no primary was found in time. */
 export type RouterResult =
-  | Exclude<CallResult, { type: "moved" }>
-  | { readonly type: "unavailable"; readonly lacksRelay?: boolean };
+  | Exclude<CallResult, { type: "moved" | "overloaded" }>
+  | { readonly type: "unavailable"; readonly cause?: UnavailableCause };
 
 /** The inputs of a front. */
 export type RouterInput =
@@ -102,10 +105,14 @@ const renewMs = 400;
 const responseTimeoutMs = 1_500;
 /** Longer than a failover. */
 export const callTimeoutMs = 6_000;
+/** The last part of that time is left for a call that has started. */
+const runMs = 1_500;
 /** The pause after all pods have responded with "moved". */
 const retryMs = 25;
 /** The entries whose time limits fall into one such interval are dropped together. */
 const limitStepMs = 250;
+
+const overloaded: RouterResult = { type: "unavailable", cause: "overloaded" };
 
 interface PendingCall {
   readonly id: number;
@@ -115,6 +122,8 @@ interface PendingCall {
   /** The pods that have said "moved" in this round. */
   readonly tried: Set<NodeId>;
   isSent: boolean;
+  /** It has waited for the window of a channel. */
+  isHeldBack: boolean;
   /** The queue in which it waits, while it is not sent. */
   queue: Set<PendingCall> | undefined;
 }
@@ -218,6 +227,7 @@ export class Router {
           tried: new Set<NodeId>(),
           failsFast,
           isSent: false,
+          isHeldBack: false,
           queue: undefined,
         };
         this.#calls.set(id, pending);
@@ -309,16 +319,21 @@ export class Router {
     if (!this.#calls.has(pending.id)) return;
     const { call, tried } = pending;
     const channel = this.#channelFor(call, tried);
-    pending.isSent = channel !== undefined && channel.callCount < this.#window;
+    const isLate = nowMs > pending.deadlineMs - runMs && !isReadOnly(call);
+    pending.isSent = channel !== undefined && channel.callCount < this.#window && !isLate;
     // Another owner will be asked. "Unavailable" would say that the whole tier is.
     if (channel === undefined && call.type === "scan") this.#end(pending, { type: "unknown" });
-    else if (channel === undefined && pending.failsFast) this.#giveUp(pending);
+    else if (isLate || (channel === undefined && pending.failsFast)) this.#giveUp(pending);
     else if (channel === undefined) {
       tried.clear();
+      pending.isHeldBack = false;
       pending.queue = this.#unsent.add(pending);
       this.#retryAtMs = Math.min(this.#retryAtMs, nowMs + retryMs);
     } else if (pending.isSent) this.#send(channel, pending, nowMs);
-    else pending.queue = channel.waiting.add(pending);
+    else {
+      pending.isHeldBack = true;
+      pending.queue = channel.waiting.add(pending);
+    }
   }
 
   #send(channel: Channel, pending: PendingCall, nowMs: number): void {
@@ -360,7 +375,10 @@ export class Router {
     // On an idle channel the call itself renews the lease.
     if (nextRenewalMs(channel) === Infinity) channel.renewAtMs = nowMs + renewMs;
     channel.requests.set(id, { sentAtMs: nowMs, pending });
-    const message = { type: "request", id, ...(pending && { call: pending.call }) } as const;
+    const message: FrontMessage =
+      pending === undefined
+        ? { type: "request", id }
+        : { type: "request", id, call: pending.call, startWithinMs: startWithinMs(pending, nowMs) };
     this.#effects.push({ type: "send", pod: channel.pod, message });
     return id;
   }
@@ -450,7 +468,7 @@ export class Router {
       const untilMs = sentAtMs + (maxCacheMs ?? Infinity) / driftFactor;
       if (entry !== undefined) this.#cache(channel, entry, untilMs);
     }
-    this.#end(pending, result);
+    this.#end(pending, result.type === "overloaded" ? overloaded : result);
   }
 
   #cache(channel: Channel, entry: CacheEntry, untilMs: number): void {
@@ -472,8 +490,8 @@ export class Router {
   }
 
   #giveUp(pending: PendingCall): void {
-    const mayHaveEffect = pending.isSent && !isReadOnly(pending.call);
-    this.#end(pending, { type: mayHaveEffect ? "unknown" : "unavailable" });
+    if (pending.isSent && !isReadOnly(pending.call)) this.#end(pending, { type: "unknown" });
+    else this.#end(pending, pending.isHeldBack ? overloaded : { type: "unavailable" });
   }
 
   #end(pending: PendingCall, result: RouterResult): void {
@@ -481,6 +499,10 @@ export class Router {
     if (this.#calls.delete(pending.id))
       this.#effects.push({ type: "done", id: pending.id, result });
   }
+}
+
+function startWithinMs({ deadlineMs }: PendingCall, nowMs: number): number {
+  return Math.max(0, Math.floor(deadlineMs - runMs - nowMs));
 }
 
 function timeoutAtMs({ requests, heardAtMs }: Channel): number {

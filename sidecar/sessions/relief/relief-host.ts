@@ -82,8 +82,10 @@ const partitions = Array.from({ length: partitionCount }, (_, partition) => part
 const generationsPerMs = 1_024;
 /** About 30 MB. */
 const maxHeldKeys = 200_000;
-/** The calls at the backend, and the bytes of their values. More would not end within a second. */
-const inFlight = { calls: 256, bytes: 4 * 1_048_576 } as const;
+/** The values of the calls at the backend. More would not be written within a second. */
+const inFlightBytes = 4 * 1_048_576;
+/** The calls that start before other messages get their turn: about 5 ms of CPU time. */
+const sliceCalls = 32;
 /** A batch's messages wait for its commit, so a long batch would leave the other pods idle. */
 const maxInputs = 256;
 /** The period of the sweep for expired records, and of the check for drained relays. */
@@ -137,6 +139,7 @@ export class ReliefHost {
         pod,
         partitions,
         maxHeldKeys,
+        sliceCalls,
         ...settingsOf(tier, file),
         epoch: tier.participants.epoch,
         store: file,
@@ -340,6 +343,7 @@ export class ReliefHost {
       else if (effect.type === "send") this.#toFronts.add(effect.channel, effect.message);
       else if (effect.type === "close") this.#closeChannel(effect.channel);
       else if (effect.type === "event") this.#events.push(effect);
+      else if (effect.type === "yield") this.#pump.later({ type: "resume" });
       else if (effect.type === "scan") {
         const { caller, request } = effect;
         this.#scanner.add(request, (result) =>
@@ -510,8 +514,7 @@ function listenersOf(tier: string, { onEvent, logger }: ReliefHostComponents): E
 }
 
 function settingsOf(tier: SharedTierResource, file: RecordFile<OwnerState>): PrimarySettings {
-  const largeCalls = Math.ceil(inFlight.bytes / tier.settings.table.entrySizeBytes);
-  const maxInFlight = Math.min(inFlight.calls, largeCalls);
+  const maxInFlight = Math.ceil(inFlightBytes / tier.settings.table.entrySizeBytes);
   return {
     lifetime: lifetimeOf(tier),
     redis: redisOf(tier),

@@ -55,6 +55,7 @@ type Operation =
 interface Call {
   readonly id: number;
   readonly operation: Operation;
+  readonly beganAtMs: number;
   readonly deadlineMs: number;
   readonly view: View;
   readonly owners: Owners;
@@ -66,22 +67,26 @@ interface Call {
 /** After this time the outcome of a call is `unknown`. */
 const callTimeoutMs = 2_000;
 /**
- * The same for a primary's calls. It is shorter, because other calls of the key wait behind them.
+ * A primary's call ends 1 s after its term, because other calls of the key wait behind it. While
+ * the term lasts, the owners are only slow, and giving up would end the term.
  */
-const fencedCallTimeoutMs = 1_000;
+const fencedCallMs = { afterTerm: 1_000, max: 4_000 } as const;
 const resendMs = 500;
 /** The call id of a resent hint, for which no caller waits. */
 const noCaller = 0;
 
-/** Runs quorum calls. Invariant: each call has exactly one outcome, within 2 s. */
+/** Runs quorum calls. Invariant: each call has exactly one outcome, within 4 s. */
 export class Coordinator {
   #membership: Membership;
   /** By request number, in the order of `dueMs`. */
   readonly #calls = new Map<number, Call>();
   readonly #hints = new Hints();
+  readonly #termOf: (partition: number) => number;
   #lastRequest = 0;
 
-  constructor(view: View) {
+  /** @param termOf the term in which this pod is a partition's primary, or 0. */
+  constructor(view: View, termOf: (partition: number) => number = () => 0) {
+    this.#termOf = termOf;
     this.#membership = new Membership(view.epoch);
     this.#membership.learn(view);
   }
@@ -113,8 +118,9 @@ export class Coordinator {
       case "write":
       case "read":
       case "search": {
-        const deadlineMs = nowMs + ("term" in input ? fencedCallTimeoutMs : callTimeoutMs);
-        return this.#begin({ id: input.call, operation: input, deadlineMs }, nowMs);
+        const deadlineMs = nowMs + ("term" in input ? fencedCallMs.afterTerm : callTimeoutMs);
+        const begun = { id: input.call, operation: input, beganAtMs: nowMs, deadlineMs };
+        return this.#begin(begun, nowMs);
       }
       case "response":
         return this.#onResponse(input.from, input.response, nowMs);
@@ -127,19 +133,30 @@ export class Coordinator {
     for (const [number, call] of this.#calls) {
       if (call.dueMs > nowMs) break;
       this.#calls.delete(number);
-      if (call.deadlineMs <= nowMs) {
+      const deadlineMs = this.#deadlineMsOf(call, nowMs);
+      if (deadlineMs <= nowMs) {
         effects.push(...done(call, { type: "unknown" }));
         continue;
       }
-      this.#calls.set(number, { ...call, dueMs: Math.min(nowMs + resendMs, call.deadlineMs) });
+      this.#calls.set(number, {
+        ...call,
+        deadlineMs,
+        dueMs: Math.min(nowMs + resendMs, deadlineMs),
+      });
       effects.push(...requestsOf(number, call));
     }
     return effects;
   }
 
+  #deadlineMsOf({ operation, beganAtMs, deadlineMs }: Call, nowMs: number): number {
+    const term = "term" in operation ? operation.term : undefined;
+    if (term !== this.#termOf(partitionOfOperation(operation))) return deadlineMs;
+    return Math.min(nowMs + fencedCallMs.afterTerm, beganAtMs + fencedCallMs.max);
+  }
+
   /** Sends a call under the current view. Responses to its earlier attempts no longer count. */
   #begin(
-    begun: Pick<Call, "id" | "operation" | "deadlineMs">,
+    begun: Pick<Call, "id" | "operation" | "beganAtMs" | "deadlineMs">,
     nowMs: number,
   ): readonly CoordinatorEffect[] {
     const partition = partitionOfOperation(begun.operation);
@@ -158,7 +175,9 @@ export class Coordinator {
   #restart(number: number, call: Call, nowMs: number): readonly CoordinatorEffect[] {
     this.#calls.delete(number);
     // An owner that keeps sending newer views must not delay the caller forever.
-    return nowMs >= call.deadlineMs ? done(call, { type: "unknown" }) : this.#begin(call, nowMs);
+    const deadlineMs = this.#deadlineMsOf(call, nowMs);
+    if (nowMs >= deadlineMs) return done(call, { type: "unknown" });
+    return this.#begin({ ...call, deadlineMs }, nowMs);
   }
 
   #onResponse(from: NodeId, response: RingResponse, nowMs: number): readonly CoordinatorEffect[] {
@@ -204,7 +223,12 @@ export class Coordinator {
     const entry = this.#hints.takeOut(response.call);
     if (entry === undefined) return [];
     return this.#begin(
-      { id: noCaller, operation: { type: "write", entry }, deadlineMs: nowMs + callTimeoutMs },
+      {
+        id: noCaller,
+        operation: { type: "write", entry },
+        beganAtMs: nowMs,
+        deadlineMs: nowMs + callTimeoutMs,
+      },
       nowMs,
     );
   }

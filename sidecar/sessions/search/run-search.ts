@@ -36,7 +36,7 @@ export interface Found {
 
 /** The dependencies of a search. */
 export interface SearchComponents {
-  readonly front: Pick<FrontHost, "call" | "epoch" | "isClosed" | "lacksRelay">;
+  readonly front: Pick<FrontHost, "call" | "epoch" | "isClosed" | "failureCause">;
   readonly clock: Clock;
   readonly timers: Timers;
 }
@@ -103,7 +103,7 @@ export class SearchRun {
 
   get #unavailable(): Refusal {
     const effect = "The search may be incomplete, so nothing is returned.";
-    return sessionsUnavailable(effect, this.#components.front.lacksRelay).refusal;
+    return sessionsUnavailable(effect, this.#components.front.failureCause).refusal;
   }
 
   async #matches(): Promise<readonly Row[]> {

@@ -62,19 +62,19 @@ export function estimateReliefBytes(message: ReliefMessage): number {
 
 function frontToWire(message: FrontMessage): Init<wire.FrontMessage> {
   if (message.type !== "request") return { kind: oneofOf(message) };
-  const { id, call = { type: "renew" } } = message;
-  if (call.type !== "write") return { id, kind: oneofOf(call) };
+  const { id, startWithinMs, call = { type: "renew" } } = message;
+  if (call.type !== "write") return { id, startWithinMs, kind: oneofOf(call) };
   const { key, session, ifReserved, isInternal } = call;
   const value = { key, ifReserved, isInternal, setsTags: session.tags !== undefined, ...session };
-  return { id, kind: { case: "write", value } };
+  return { id, startWithinMs, kind: { case: "write", value } };
 }
 
-function readFrontMessage({ id, kind }: wire.FrontMessage): FrontMessage {
+function readFrontMessage({ id, kind, startWithinMs }: wire.FrontMessage): FrontMessage {
   const type = kind.case;
   if (type === "confirm" || type === "goodbye" || type === "subscribe" || type === "unsubscribe")
     return { type };
   if (type === "renew") return { type: "request", id: valid.number(id) };
-  return { type: "request", id: valid.number(id), call: readCall(kind) };
+  return { type: "request", id: valid.number(id), call: readCall(kind), startWithinMs };
 }
 
 function readCall({ case: type, value: it }: wire.FrontMessage["kind"]): Call {
@@ -208,6 +208,7 @@ function readResult({ case: type, value: it }: wire.ReliefMessage["kind"]): Call
     case "scanned":
       return { type, page: it.page };
     case "moved":
+    case "overloaded":
     case "unknown":
       return { type };
     default:

@@ -14,6 +14,7 @@ import { measureConsistency } from "./consistency.ts";
 import { measureExpress } from "./express.ts";
 import { measureFronts } from "./fronts.ts";
 import { measureHits } from "./hits.ts";
+import { measureOverload } from "./overload.ts";
 import type { Part, Plan } from "./part.ts";
 import { measureFaults } from "./recovery-times.ts";
 import { measureWrites } from "./writes.ts";
@@ -22,6 +23,7 @@ const parts: Readonly<Record<string, Part>> = {
   consistency: measureConsistency,
   hits: measureHits,
   writes: measureWrites,
+  overload: measureOverload,
   express: measureExpress,
   waits: measureFaults,
   fronts: measureFronts,

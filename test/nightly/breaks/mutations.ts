@@ -27,6 +27,13 @@ export const mutations: readonly SourceBreak[] = [
     to: "await this.#fs.rm(",
   },
   {
+    name: "vote-does-not-store-its-term",
+    checker: "test/unit/sidecar/sessions/protocol/election.test.ts",
+    file: "sidecar/sessions/protocol/election.ts",
+    from: "this.#owner.raiseTerm(partition, term);",
+    to: "void partition;",
+  },
+  {
     name: "recovery-does-not-sync",
     checker: powerCutTest,
     file: log,

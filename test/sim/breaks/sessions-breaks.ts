@@ -351,6 +351,22 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     firstSeed: 5_002,
   },
   {
+    name: "every-call-admitted",
+    checker: "overload",
+    file: `${engine}primary.ts`,
+    from: "return isSliceOver || this.#inFlight >= maxInFlight;",
+    to: "return false;",
+    firstSeed: 835,
+  },
+  {
+    name: "late-calls-not-refused",
+    checker: "overload",
+    file: `${engine}relief-engine.ts`,
+    from: "startByMs: nowMs + startWithinMs",
+    to: "startByMs: Infinity",
+    firstSeed: 835,
+  },
+  {
     name: "reservation-not-checked",
     checker: "reservation",
     file: `${engine}plan-call.ts`,

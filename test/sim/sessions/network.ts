@@ -17,6 +17,11 @@ export class SimProcess {
   /** Counts its deaths. What was meant for an earlier life is dropped. */
   life = 0;
   pausedUntilMs = 0;
+  /** The time that its processor takes for one step of work. */
+  stepMs = 0;
+  #busyUntilMs = 0;
+  /** What has arrived while it was busy, the oldest first. */
+  readonly #backlog: (() => void)[] = [];
   #timer: { readonly deadlineMs: number; readonly cancel: CancelEvent } | undefined;
 
   constructor(name: string, world: World, random: SeededRandom) {
@@ -45,7 +50,20 @@ export class SimProcess {
     this.#world.at(atMs, () => {
       if (life !== this.life) return;
       if (this.isPaused) this.at(this.pausedUntilMs, act);
-      else act();
+      else if (this.#backlog.length === 0 && this.#busyUntilMs <= this.#world.nowMs) act();
+      else if (this.#backlog.push(act) === 1) this.#workOff();
+    });
+  }
+
+  /** Keeps its processor busy. */
+  spend(steps: number): void {
+    if (this.stepMs > 0) this.#busyUntilMs = this.#world.nowMs + steps * this.stepMs;
+  }
+
+  #workOff(): void {
+    this.#world.at(this.#busyUntilMs, () => {
+      this.#backlog.shift()?.();
+      if (this.#backlog.length > 0) this.#workOff();
     });
   }
 
@@ -67,6 +85,7 @@ export class SimProcess {
   kill(): void {
     this.life += 1;
     this.pausedUntilMs = 0;
+    this.#backlog.length = 0;
     this.#timer?.cancel();
     this.#timer = undefined;
   }

@@ -26,6 +26,8 @@ export interface Limits {
   readonly window: number;
   /** The calls of one primary that use the backend at once. */
   readonly maxInFlight: number;
+  /** The calls that a primary starts before it yields. */
+  readonly sliceCalls?: number | undefined;
   /** Whether the next call fails instead of waiting for a primary. */
   readonly failsFast: () => boolean;
 }
@@ -122,6 +124,7 @@ export class ReliefPod {
       terms: disk,
       state: disk,
       maxInFlight: limits.maxInFlight,
+      sliceCalls: limits.sliceCalls,
       hasServer: this.#simulation.server !== undefined,
       epochMsOf: () => epochMsOf(world) + this.skewMs,
     };
@@ -156,7 +159,8 @@ export class ReliefPod {
     if (engine === undefined) return;
     if (input.type === "epoch" && input.epoch.number > (disk.epoch?.number ?? 0))
       disk.epoch = input.epoch;
-    disk.records.purgeExpired(epochMsOf(this.#simulation.world));
+    // A burst has many records, and none of them expires.
+    if (this.process.stepMs === 0) disk.records.purgeExpired(epochMsOf(this.#simulation.world));
     this.#carryOut(engine, engine.handle(input, this.process.clockMs), sender);
   }
 
@@ -180,7 +184,13 @@ export class ReliefPod {
       else if (effect.type === "serverRequest") this.#simulation.server?.request(this, effect);
       else if (effect.type === "event") this.#simulation.events?.emitted(effect);
       else if (effect.type === "close") this.channels.get(effect.channel)?.break();
+      else if (effect.type === "yield") {
+        this.process.at(this.#simulation.world.nowMs, () => this.handle({ type: "resume" }));
+      }
     }
+    // Records cost most. To read a message or to respond to a front costs little.
+    const toPeers = effects.filter(({ type }) => type === "peer").length;
+    this.process.spend(toPeers + 0.05 * (1 + effects.length));
     this.process.schedule(engine, () =>
       this.#carryOut(engine, engine.advance(this.process.clockMs)),
     );

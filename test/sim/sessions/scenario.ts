@@ -12,6 +12,8 @@
  * the operations of the Redis listener. Two seeds in 20 cut the power of one, two or all members
  * (power-cuts.ts): those with the remainder 16 on a calm network, and those with 11 in a storm.
  * Fronts rest at random moments in the seeds that end in 250 to 499, or in 750 to 999.
+ * Seeds that end in 35 have a burst on slow processors (burst.ts) in place of their single fault.
+ * In those whose hundreds are odd, the members change meanwhile.
  *
  * Checkers:
  * - `linearizable`: the history of all programs, with cache hits, expiry, touches and tags.
@@ -21,6 +23,7 @@
  * - `recovery`: after the faults, every program is served again, also while a node stays dead.
  *   Without a dead node, every member is ready again.
  * - `wait`: a single fault delays calls no longer than is promised, and a planned one fails none.
+ * - `overload`: a burst leaves no write with an unknown outcome, and deposes nobody.
  * - `newest-record`: no store replaces a record by an older one.
  * - `reservation`: revoking a tag finds a reserved key, and no session appears under it later.
  * - `events`: a subscribed front gets the event of each write, or `missed` after it.
@@ -36,6 +39,7 @@ import type { Operation } from "../../linearizability/history.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import type { SimResult } from "../result.ts";
 import { World } from "../world.ts";
+import { type BurstFacts, startBurst } from "./burst.ts";
 import { EventLedger } from "./events.ts";
 import { type Fault, Faults, promisedWaitsMs } from "./faults.ts";
 import { Front } from "./front.ts";
@@ -58,6 +62,7 @@ export interface SessionsFacts {
   readonly epochs: number;
   /** How many members lost power together, for each power cut. */
   readonly powerCuts: readonly number[];
+  readonly burst?: BurstFacts | undefined;
   /** Only of a run with a single fault. */
   readonly single?: { readonly fault: Fault | ServerFault; readonly longestWaitMs: number };
 }
@@ -107,6 +112,7 @@ class Run {
   readonly #primaries = new Primaries((checker, message) => this.#fail(checker, message));
   readonly #replicas: Replicas;
   readonly #keys: readonly Key[];
+  #burst: BurstFacts | undefined;
   #serverFaults: ServerFaults | undefined;
   #powerCuts: PowerCuts | undefined;
   #violation: SimResult["violation"];
@@ -118,6 +124,7 @@ class Run {
     const network = new Network(world, random);
     const singles = hasServer ? [...serverFaultNames, ...faultNames] : faultNames;
     this.#single = seed % 5 === 0 ? singles[(this.#kind / 5) % singles.length] : undefined;
+    if (hasBurst(seed)) this.#single = seed % 200 === 135 ? "membersChanged" : "nothing";
     this.#hasWrongClocks = seed % 5 === 4;
     const uses = ["compare-and-set", "compare-and-set", "expiry", "tags"] as const;
     const keys = uses.map((use, index) => ({ name: `key-${seed}-${index}`, use }));
@@ -163,8 +170,9 @@ class Run {
 
   result(): SimResult<SessionsFacts> {
     const { world } = this.#simulation;
-    const [single, seen] = [this.#single, this.#seen];
-    const calmFromMs = times.faultsMs + (single === undefined ? times.stormMs : times.singleMs);
+    const [single, seen, isBurst] = [this.#single, this.#seen, hasBurst(this.#seed)];
+    const calmFromMs =
+      times.faultsMs + (single === undefined || isBurst ? times.stormMs : times.singleMs);
     this.#planFaults(calmFromMs);
     for (const calmMs of times.calmsMs) {
       world.run(calmFromMs + calmMs, () => this.#violation !== undefined);
@@ -180,6 +188,7 @@ class Run {
     const { longestWaitMs, failures } = seen;
     if (
       single !== undefined &&
+      !isBurst &&
       (longestWaitMs > waitsMs[single] || (planned.has(single) && failures > 0))
     ) {
       this.#fail(
@@ -193,7 +202,8 @@ class Run {
       unknown: history.filter(({ endMs }) => endMs === null).length,
       epochs: this.#tier.epoch.number - 1,
       powerCuts: this.#powerCuts?.sizes ?? [],
-      ...(single !== undefined && { single: { fault: single, longestWaitMs } }),
+      burst: this.#burst,
+      ...(single !== undefined && !isBurst && { single: { fault: single, longestWaitMs } }),
     };
     return { seed: this.#seed, events: world.eventCount, facts, violation: this.#violation };
   }
@@ -234,6 +244,9 @@ class Run {
 
   #elected(partition: number, pod: string, term: number): void {
     this.#simulation.world.note(() => `${pod} wins term ${term} of partition ${partition}`);
+    if (this.#burst !== undefined && this.#single === "nothing") {
+      this.#fail("overload", `a burst has deposed the primary of partition ${partition}`);
+    }
     if (this.#hasWrongClocks) return;
     this.#primaries.elected(partition, pod, term);
     for (const { name } of this.#keys) this.#readCaches(name);
@@ -276,7 +289,11 @@ class Run {
     const firstMs = times.faultsMs + 500 * random.next();
     if (single !== undefined) {
       // The first primaries hand partitions back after 2 s, which would hide stale entries.
-      const atMs = single in serverWaitsMs ? firstMs + 2_000 : firstMs;
+      let atMs = single in serverWaitsMs ? firstMs + 2_000 : firstMs;
+      if (hasBurst(this.#seed)) {
+        world.at(firstMs + 2_000, () => this.#startBurst(calmFromMs - 2_000));
+        atMs = firstMs + 4_000;
+      }
       world.at(atMs, () => faults.aim(singles[single] ?? singles.nothing));
       return;
     }
@@ -310,6 +327,11 @@ class Run {
     world.at(calmFromMs, () => (network.roughness = 0));
   }
 
+  #startBurst(untilMs: number): void {
+    const front = this.#simulation.random.pick(this.#fronts);
+    this.#burst = startBurst(this.#simulation, { tier: this.#tier, front }, untilMs);
+  }
+
   #checkHistory(history: readonly Operation[]): void {
     const wrong = findViolation(history);
     if (wrong === undefined) return;
@@ -341,18 +363,26 @@ function hasPowerCuts(seed: number): boolean {
   return seed % 20 === 11 || seed % 20 === 16;
 }
 
+function hasBurst(seed: number): boolean {
+  return seed % 100 === 35;
+}
+
 function hasLimits(seed: number): boolean {
   return seed % 5 === 2;
 }
 
 /** The limits use their own random numbers. */
 function limitsOf(seed: number): Limits {
+  // A slice has the same length as at a real pod with a tenth of a core.
+  const real = { window: 1_024, maxInFlight: Infinity, sliceCalls: 16, failsFast: () => false };
+  if (hasBurst(seed)) return real;
   if (!hasLimits(seed)) return { window: Infinity, maxInFlight: Infinity, failsFast: () => false };
   const random = new SeededRandom(seed).fork();
   const fastShare = random.pick([0, 0.3]);
   return {
     window: random.pick([1, 2, Infinity]),
     maxInFlight: random.pick([1, 1, 2]),
+    sliceCalls: seed % 20 === 7 ? 1 : undefined,
     failsFast: () => random.chance(fastShare),
   };
 }

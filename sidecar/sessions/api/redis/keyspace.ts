@@ -62,6 +62,7 @@ const texts = {
   barred: "ERR the new key was revoked, and is still barred. Nothing was changed. Use another key",
   busy: `ERR the script's key was busy for ${readTimeoutMs / 1_000} s. Nothing was changed. Try again, or use plain commands such as INCR`,
   unavailable: "ERR the relief pods do not respond. Nothing was changed. Try again in a second",
+  overloaded: "ERR the relief pods are overloaded. Nothing was changed. Try again in a second",
   unknown:
     "ERR the relief pods do not respond. The change may have been saved, or may still take effect",
 } as const;
@@ -216,7 +217,8 @@ export class Keyspace {
     if (result.type === "refused" && result.reason === "large") throw this.#tooLarge(operations);
     if (result.type === "refused") throw new CommandError(texts.full);
     if (isReadCommand) throw new ReadFailure();
-    throw new CommandError(result.type === "unavailable" ? texts.unavailable : texts.unknown);
+    if (result.type !== "unavailable") throw new CommandError(texts.unknown);
+    throw new CommandError(result.cause === "overloaded" ? texts.overloaded : texts.unavailable);
   }
 
   /** Sends a read again while it surely has had no effect, until its time is up. */

@@ -18,9 +18,9 @@ function startPods(...names: string[]) {
   const state = { epoch: { number: 1, members: members(...names) } as Epoch, nowMs: 0 };
   const cut = new Set<string>();
   const effects: (readonly [from: string, effect: ElectionEffect])[] = [];
+  const storedTerms = new Map(names.map((it) => [it, new Map<number, number>()]));
   const pods = new Map(
-    names.map((self) => {
-      const terms = new Map<number, number>();
+    [...storedTerms].map(([self, terms]) => {
       const owner = {
         get epoch() {
           return state.epoch;
@@ -50,10 +50,19 @@ function startPods(...names: string[]) {
   elapse(4_000);
   const stats = (name: keyof ReturnType<Election["stats"]>) =>
     [...pods.values()].map((pod) => pod.stats(state.nowMs)[name]);
-  return { state, pods, cut, elapse, stats };
+  return { state, pods, cut, elapse, stats, storedTerms };
 }
 
 const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b);
+
+test("every voter has stored the term of a primary, so it rejects the writes of older ones", () => {
+  const { pods, storedTerms } = startPods("a", "b", "c");
+  for (const partition of partitions) {
+    const term = Math.max(...[...pods.values()].map((it) => it.termOf(partition)));
+    expect(term).toBeGreaterThan(0);
+    for (const terms of storedTerms.values()) expect(terms.get(partition)).toBe(term);
+  }
+});
 
 test("a failover is not reported as a lack of primaries, except by the pod that is cut off", () => {
   const { cut, elapse, stats } = startPods("a", "b", "c");

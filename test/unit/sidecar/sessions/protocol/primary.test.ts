@@ -3,11 +3,11 @@ import { partitionOf } from "../../../../../sidecar/sessions/store/records/index
 import type { BackendRequest } from "../../../../../sidecar/sessions/protocol/backend.ts";
 import { Leases } from "../../../../../sidecar/sessions/protocol/leases.ts";
 import type { KeyCall } from "../../../../../sidecar/sessions/protocol/messages.ts";
-import { Primary } from "../../../../../sidecar/sessions/protocol/primary.ts";
+import { Primary, type PrimaryOptions } from "../../../../../sidecar/sessions/protocol/primary.ts";
 
 /** The primary of all partitions, with five fronts and a backend that the test plays. */
-function rig(maxInFlight: number) {
-  const requests: BackendRequest[] = [];
+function rig(maxInFlight: number, more: Pick<PrimaryOptions, "sliceCalls" | "slowMs"> = {}) {
+  const requests: (BackendRequest | { type: "yield" })[] = [];
   const results: (string | undefined)[] = [];
   const leases = new Leases((effect) => {
     if (effect.type !== "send" || effect.message.type !== "response") return;
@@ -20,20 +20,23 @@ function rig(maxInFlight: number) {
     election: { termOf: () => lead.term, endTerm: () => undefined, release },
     leases,
     maxInFlight,
+    ...more,
     maxHeldKeys: 100,
     lifetime: { ttlMs: 60_000, maxAgeMs: 60_000 },
     epochMsOf: () => 1_000,
     emit: (request) => void requests.push(request),
   });
   const loads = () => requests.flatMap((it) => (it.type === "load" ? it.key : []));
-  const call = (channel: number, it: KeyCall) => primary.call({ channel, id: 1 }, it, 0);
+  const time = { nowMs: 0 };
+  const call = (channel: number, it: KeyCall) =>
+    primary.call({ channel, id: 1, startByMs: time.nowMs + 4_500 }, it, time.nowMs);
   const write = (channel: number, key: string, sizeBytes = 1) =>
     call(channel, { type: "write", key, session: { value: new Uint8Array(sizeBytes) } });
   const store = (key: string) => {
-    primary.loaded(key, {}, 0);
-    primary.stored(key, "stored", 0);
+    primary.loaded(key, {}, time.nowMs);
+    primary.stored(key, "stored", time.nowMs);
   };
-  return { primary, lead, results, loads, call, write, store };
+  return { primary, requests, time, lead, results, loads, call, write, store };
 }
 
 test("calls wait for the backend in the order of their arrival, also behind a busy key", () => {
@@ -42,6 +45,54 @@ test("calls wait for the backend in the order of their arrival, also behind a bu
   expect(loads()).toEqual(["busy"]);
   for (const key of ["busy", "a", "b"]) store(key);
   expect(loads()).toEqual(["busy", "a", "b", "busy"]);
+});
+
+test("a primary yields after a slice of calls, and starts no more until it is resumed", () => {
+  const { primary, requests, write, store, loads } = rig(Infinity, { sliceCalls: 2 });
+  for (const key of ["a", "b", "c"]) write(0, key);
+  expect(requests.map(({ type }) => type)).toEqual(["load", "load", "yield"]);
+  store("a");
+  expect(loads()).toEqual(["a", "b"]);
+  primary.resume(0);
+  expect(loads()).toEqual(["a", "b", "c"]);
+});
+
+test("the burst of one front does not hold up the call of another", () => {
+  const { write, store, loads } = rig(1);
+  for (const key of ["a", "b", "c", "d"]) write(0, key);
+  write(1, "other");
+  for (const key of ["a", "b"]) store(key);
+  expect(loads()).toEqual(["a", "b", "other"]);
+});
+
+test("slow responses lower the number of calls at the backend, and fast ones raise it", () => {
+  const { time, write, store, loads } = rig(Infinity, { slowMs: 250 });
+  for (let key = 0; key < 9_000; key += 1) write(0, `${key}`);
+  let done = 0;
+  const inFlightAfter = (rounds: number, tookMs: number): number => {
+    for (let round = 0; round < rounds; round += 1) {
+      time.nowMs += tookMs;
+      const running = loads().slice(done);
+      for (const key of running) store(key);
+      done += running.length;
+    }
+    return loads().length - done;
+  };
+  expect(inFlightAfter(5, 300)).toBe(8);
+  expect(inFlightAfter(60, 10)).toBe(256);
+});
+
+test("a call that cannot start in time is refused, and never reaches the backend", () => {
+  const { primary, time, write, store, loads, results } = rig(1);
+  for (const key of ["busy", "busy", "blocked"]) write(0, key);
+  time.nowMs = 1_000;
+  write(0, "busy");
+  time.nowMs = primary.nextDeadlineMs();
+  primary.advance(time.nowMs);
+  expect(results).toEqual(["overloaded", "overloaded"]);
+  for (const key of ["busy", "busy"]) store(key);
+  expect(loads()).toEqual(["busy", "busy"]);
+  expect([primary.isIdle, primary.stats.overloadRefusals]).toEqual([true, 2]);
 });
 
 test("a write that waits for an unresponsive lease holder does not block other keys", () => {

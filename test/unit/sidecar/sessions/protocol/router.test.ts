@@ -70,3 +70,27 @@ test("a member that is being removed gets no write that another owner accepts", 
   router.handle({ type: "epoch", epoch: { number: 2, members, next: members.slice(1) } }, 0);
   expect(new Set(receivers())).toEqual(new Set(["b", "c", "d"]));
 });
+
+test("a write that gets its turn shortly before its deadline is refused, and not sent", () => {
+  const router = new Router({ number: 1, members: [{ nodeId: pod }] });
+  const respond = (id: number, nowMs: number) =>
+    router.handle(
+      { type: "message", pod, message: { type: "response", id, result: session } },
+      nowMs,
+    );
+  const write = (id: number, nowMs: number) => {
+    const call = { type: "write", key: "ann", session: { value: new Uint8Array(1) } } as const;
+    return router.handle({ type: "call", id, call }, nowMs);
+  };
+  router.handle({ type: "window", calls: 1 }, 0);
+  for (const id of requestsOf(router.handle({ type: "opened", pod }, 0))) respond(id, 0);
+  const [first = 0] = requestsOf(write(1, 0));
+  write(2, 0);
+  write(3, 1_000);
+  const effects = respond(first, 5_000);
+  const result = { type: "unavailable", cause: "overloaded" };
+  expect(effects).toContainEqual({ type: "done", id: 2, result });
+  expect(effects.filter(({ type }) => type === "send")).toMatchObject([
+    { message: { startWithinMs: 500 } },
+  ]);
+});

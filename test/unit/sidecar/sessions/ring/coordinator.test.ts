@@ -110,6 +110,19 @@ test("a request is resent to unresponsive owners, and after 1 s the outcome is u
   expect(coordinator.nextDeadlineMs()).toBe(Infinity);
 });
 
+test.each([
+  { termEndMs: 2_200, unknownAtMs: 3_000 },
+  { termEndMs: Infinity, unknownAtMs: 4_000 },
+])("a slow write waits while its term lasts: $termEndMs ms", ({ termEndMs, unknownAtMs }) => {
+  let nowMs = 0;
+  const view = { epoch: { number: 1, members }, generations: new Map() };
+  const coordinator = new Coordinator(view, () => (nowMs < termEndMs ? 1 : 0));
+  coordinator.handle({ type: "write", call: 7, entry, term: 1 }, nowMs);
+  do nowMs = coordinator.nextDeadlineMs();
+  while (outcomes(coordinator.advance(nowMs)).length === 0);
+  expect(nowMs).toBe(unknownAtMs);
+});
+
 test("an owner that always responds `outdated` delays a call by at most 1 s", () => {
   const coordinator = coordinatorOf({ number: 1, members });
   const view = { epoch: { number: 1, members }, generations: new Map<string, number>() };

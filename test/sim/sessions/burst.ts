@@ -1,0 +1,55 @@
+/** Overload: the relief pods get slow processors, and one front sends far more than they can do. */
+import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
+import type { Front } from "./front.ts";
+import type { ReliefPods, Simulation } from "./relief-pods.ts";
+
+/** What the writes of a burst have come to. */
+export interface BurstFacts {
+  stored: number;
+  refused: number;
+}
+
+const keyCount = 200;
+
+/**
+ * Keeps 300 to 1,500 writes in flight until `untilMs`. Each must be stored or refused, and the tier
+ * must go on storing. The caller checks that no primary changes.
+ */
+export function startBurst(
+  simulation: Simulation,
+  { tier, front }: { readonly tier: ReliefPods; readonly front: Front },
+  untilMs: number,
+): BurstFacts {
+  const { world, random, fail } = simulation;
+  const [facts, keys] = [{ stored: 0, refused: 0 }, keysOf(simulation)];
+  const stepMs = random.pick([1, 2]);
+  for (const { process } of tier.all) process.stepMs = stepMs * (0.75 + random.next() / 2);
+  const write = (): void => {
+    if (world.nowMs >= untilMs) return;
+    const call = {
+      type: "write",
+      key: random.pick(keys),
+      session: { value: Buffer.of(1) },
+    } as const;
+    front.call(call, ({ type }) => {
+      if (type === "unknown") fail("overload", "a write has an unknown outcome");
+      facts[type === "session" ? "stored" : "refused"] += 1;
+      write();
+    });
+  };
+  for (let count = random.integer(300, 1_500); count > 0; count -= 1) write();
+  world.at(untilMs, () => {
+    for (const { process } of tier.all) process.stepMs = 0;
+    if (facts.stored < keyCount) fail("overload", `only ${facts.stored} writes were stored`);
+  });
+  return facts;
+}
+
+/** Only the partitions of the programs' keys have primaries. */
+function keysOf({ partitions }: Simulation): string[] {
+  const keys: string[] = [];
+  for (let index = 0; keys.length < keyCount; index += 1) {
+    if (partitions.includes(partitionOf(`burst-${index}`))) keys.push(`burst-${index}`);
+  }
+  return keys;
+}
