@@ -1,3 +1,4 @@
+import type { LookupFunction } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { createConnectTransport, Http2SessionManager } from "@connectrpc/connect-node";
@@ -49,6 +50,8 @@ export interface ControlStreamOptions {
   readonly token: string;
   /** The first message. */
   readonly hello: AttachRequest;
+  /** Resolves HOST. @default dns.lookup */
+  readonly lookup?: LookupFunction;
   /** The timing of pings. @default streamLimits */
   readonly pings?: StreamPings;
 }
@@ -128,11 +131,12 @@ export class ControlStream {
     this.#socket?.destroy();
   }
 
-  #connect({ address, cas }: ControlStreamOptions): TLSSocket {
+  #connect({ address, cas, lookup }: ControlStreamOptions): TLSSocket {
     const colon = address.lastIndexOf(":");
     const socket = connect({
       host: address.slice(0, colon).replace(/^\[|\]$/g, ""),
       port: Number(address.slice(colon + 1)),
+      lookup,
       ca: cas.slice(),
       // Verify the name whatever the address, because the same CA signs sidecars' certificates.
       servername: controlServerName,

@@ -1,8 +1,12 @@
 /**
  * Decides where and when to connect next. A redirect to the leader is followed immediately, but
- * only a few times in a row. During a leader hand-over, attempts follow at short intervals.
+ * only a few times in a row. While another operator takes over, attempts follow at short intervals.
  * Otherwise the wait grows exponentially with full jitter, so that sidecars do not all connect in
  * the same second. Source: AWS Architecture Blog, "Exponential Backoff And Jitter".
+ *
+ * The loss of a steady stream may be the loss of the leader's Kubernetes node. Every attempt then
+ * fails until its lease has expired, and every second one until the Service has dropped its pod,
+ * which takes 50 s. A backoff would have grown to half a minute by then.
  */
 import { type Refusal, RefusalCode } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { Random } from "../../../runtime/pure/ports.ts";
@@ -30,8 +34,9 @@ export class Reconnect {
   /** Records that a stream was attached, and for how long. */
   streamLasted(lastedMs: number): void {
     this.#redirects = 0;
-    this.#handOverLeftMs = 0;
-    if (lastedMs >= controlLimits.steadyAfterMs) this.#failures = 0;
+    const wasSteady = lastedMs >= controlLimits.steadyAfterMs;
+    this.#handOverLeftMs = wasSteady ? controlLimits.failoverMs : 0;
+    if (wasSteady) this.#failures = 0;
   }
 
   /**
@@ -46,7 +51,7 @@ export class Reconnect {
       return { delayMs: 0, address: leader };
     }
     this.#redirects = 0;
-    const stepMs = this.#handOverStepMs(refusal);
+    const stepMs = this.#handOverStepMs(wasOpen, refusal);
     if (stepMs !== undefined) return { delayMs: stepMs, address: undefined };
     this.#failures += 1;
     const minDelayMs = durationToMs(refusal?.retryAfter) ?? 0;
@@ -56,10 +61,11 @@ export class Reconnect {
   /**
    * The delay during a hand-over, which starts when an operator shuts down gracefully without
    * asking for a delay. A new leader is elected within seconds. Until then, operators know no
-   * leader or still name the old one.
+   * leader or still name the old one. After a lost stream it starts with the second attempt, so
+   * that the first one spreads the sidecars.
    * @returns undefined if no hand-over is in progress.
    */
-  #handOverStepMs(refusal: Refusal | undefined): number | undefined {
+  #handOverStepMs(wasOpen: boolean, refusal: Refusal | undefined): number | undefined {
     const { handOverMs, handOverStepMs } = controlLimits;
     const minDelayMs = durationToMs(refusal?.retryAfter);
     if (refusal?.code === RefusalCode.STOPPING) {
@@ -67,7 +73,7 @@ export class Reconnect {
       return minDelayMs === undefined ? this.#random.next() * handOverStepMs : undefined;
     }
     const continues = refusal === undefined || refusal.code === RefusalCode.NOT_LEADER;
-    if (!continues || this.#handOverLeftMs <= 0) return undefined;
+    if (wasOpen || !continues || this.#handOverLeftMs <= 0) return undefined;
     const stepMs = (minDelayMs ?? handOverStepMs / 2) + (this.#random.next() * handOverStepMs) / 2;
     this.#handOverLeftMs -= stepMs;
     return stepMs;

@@ -1,3 +1,4 @@
+import { lookup as systemLookup } from "node:dns";
 import { once } from "node:events";
 import { createSecureServer } from "node:http2";
 import { type AddressInfo, connect, Socket } from "node:net";
@@ -9,6 +10,7 @@ import {
   type AttachResponse,
   RefusalCode,
 } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
+import { cachedLookup } from "../../../../sidecar/control/cached-lookup.ts";
 import {
   ControlStream,
   type ControlStreamOptions,
@@ -92,6 +94,18 @@ describe("a control stream", () => {
     await eventually(() => ends.length === 1);
     expect(setTimeout.mock.calls.find(([ms]) => ms > 0)?.[0]).toBeLessThan(callTimeoutMs);
     expect(ends[0]?.reason).toContain(address);
+  });
+
+  it("connects by the operator's last address while DNS does not respond", async () => {
+    const operator = await operatorOf();
+    let queries = 0;
+    const lookup = cachedLookup((_name, options, callback) => {
+      if ((queries += 1) === 1) systemLookup("127.0.0.1", options, callback);
+    });
+    const over = { address: `operator.invalid:${operator.port}`, lookup };
+    for (let attempt = 0; attempt < 3; attempt += 1)
+      (await attached(operator, over)).stream.close();
+    expect(queries, "the second one still holds a thread").toBe(2);
   });
 
   it("carries messages both ways", async () => {

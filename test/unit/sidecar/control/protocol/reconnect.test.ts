@@ -1,10 +1,12 @@
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, it } from "vitest";
+import { settleMs } from "../../../../../operator/reconcile/survey.ts";
 import {
   RefusalCode,
   RefusalSchema,
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { Reconnect } from "../../../../../sidecar/control/protocol/reconnect.ts";
+import { SeededRandom } from "../../../../support/seeded-random.ts";
 
 const worst = { next: () => 1 };
 
@@ -33,6 +35,32 @@ describe("reconnecting the control stream", () => {
     expect(reconnect.next(true, undefined).delayMs).toBe(16_000);
     reconnect.streamLasted(20_000);
     expect(reconnect.next(true, undefined).delayMs).toBe(5_000);
+  });
+
+  it("reaches the next leader before that gives up on it, after the last one's node was lost", () => {
+    const [noticedMs, takeoverMs, timeoutMs] = [15_000, 17_000, 1_000];
+    const reachedMs = Array.from({ length: 200 }, (_, seed) => {
+      const random = new SeededRandom(seed);
+      const reconnect = new Reconnect(random);
+      reconnect.streamLasted(3_600_000);
+      let nowMs = noticedMs * random.next() + reconnect.next(true, undefined).delayMs;
+      // The Service still leads to the dead pod half of the time.
+      while (nowMs < takeoverMs || random.chance(0.5)) {
+        nowMs += timeoutMs + reconnect.next(false, undefined).delayMs;
+      }
+      return nowMs;
+    });
+    expect(Math.max(...reachedMs)).toBeLessThan(takeoverMs + settleMs);
+  });
+
+  it("backs off again if no operator takes over", () => {
+    const reconnect = new Reconnect(worst);
+    reconnect.streamLasted(3_600_000);
+    const waits = Array.from(
+      { length: 50 },
+      (_, at) => reconnect.next(at === 0, undefined).delayMs,
+    );
+    expect([waits[0], waits[1], waits.at(-1)]).toEqual([5_000, 500, 30_000]);
   });
 
   it("follows a redirect to the leader at once, at most three times in a row", () => {
