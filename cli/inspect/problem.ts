@@ -47,7 +47,7 @@ export const problemCodes = [
   "SESSIONS_EVICTED",
   /** The Redis listener has refused commands or dropped writes lately. Libraries hide that. */
   "COMMANDS_REFUSED",
-  /** Relief pods of a SessionTier share a node, although another node could run one of them. */
+  /** The relief pods of a SessionTier use fewer than three nodes, although another one is free. */
   "RELIEF_PODS_SHARE_NODE",
   /** All relief pods of a SessionTier lost their sessions, or two nodes their last writes. */
   "SESSIONS_LOST",

@@ -136,7 +136,8 @@ function conditionsIn(namespace: string): [string, string[]][] {
   ]);
 }
 
-function problemsIn(namespace: string): Seen["problems"] {
+/** The problems of `spillway status`. */
+export function problemsIn(namespace: string): Seen["problems"] {
   const status = JSON.parse(outputOf(["status", "-n", namespace, "--json"])) as {
     readonly problems: readonly string[];
     readonly problemCodes: readonly string[];

@@ -20,12 +20,14 @@ const maxNamespaces = 20;
 /** Reasons that are transient or that the user chose. */
 const benignReasons: ReadonlySet<Condition["reason"]> = new Set(["Scaling", "Paused"]);
 
-/** A Demand works with these reasons, so they are only warnings. */
+/** A resource works with these reasons, so they are only warnings. */
 const toleratedReasons: typeof benignReasons = new Set([
   ...benignReasons,
   "PrimaryAlone",
   "BackupOnSameNode",
   "BacklogTooLarge",
+  "TooFewMachines",
+  "SessionsMove",
 ]);
 
 /**
@@ -44,13 +46,7 @@ export function checkResources(found: readonly FoundResource[]): CheckLine[] {
     .sort((left, right) => (left.namespace < right.namespace ? -1 : 1));
   if (wrong.length === 0) {
     const items = "to see their items: spillway status -n NAMESPACE";
-    const isCrowded = found.some(({ object }) =>
-      object.status?.conditions?.some(({ reason }) => reason === "TooFewMachines"),
-    );
-    const state = isCrowded
-      ? "all work, but some relief pods share a node (TooFewMachines)"
-      : "none has a bad condition";
-    return [good("resources", `${found.length} found, ${state}; ${items}`)];
+    return [good("resources", `${found.length} found, none has a bad condition; ${items}`)];
   }
   const rest = wrong.slice(maxNamespaces).map(({ namespace }) => namespace);
   return [

@@ -462,6 +462,8 @@ export function conditionProblems(
 
 const fatalEvents: Partial<Record<Condition["reason"], string>> = {
   BackupOnSameNode: "a node were lost",
+  TooFewMachines: "a node were lost",
+  SessionsMove: "a node were lost",
   BacklogTooLarge: "two pods stopped together",
 };
 
@@ -477,8 +479,7 @@ function describeCondition({ type, status, reason }: Condition): string | undefi
       // Reconciliation is paused.
       return status === "Unknown" ? "is not updated" : undefined;
     case "Redundant":
-      // A small cluster is not a problem. `shared-nodes.ts` reports pods that could be spread.
-      return status === "True" || reason === "TooFewMachines"
+      return status === "True"
         ? undefined
         : `would lose data if ${fatalEvents[reason] ?? "a pod were lost"}`;
     default:

@@ -1,7 +1,8 @@
 /**
  * Finds relief pods that share a node although another node could run one of them. The scheduler
  * only prefers to spread them, and never moves a pod: after a drain, or when a node is added, they
- * stay together until the operator moves one. With `watchNamespaces` it cannot.
+ * stay together until the operator moves one. With `watchNamespaces` it cannot. Pods on three or
+ * more nodes are left out, because the ring keeps the replicas of a session apart there.
  */
 import {
   admits,
@@ -46,7 +47,10 @@ function sharedNodes(pods: readonly Pod[]): SharedNode[] {
     .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
     .toSorted((left, right) => (left.metadata.name < right.metadata.name ? -1 : 1));
   const tiers = Map.groupBy(scheduled, (pod) => [pod.metadata.namespace, tierOf(pod)].join("/"));
-  return [...tiers.values()].flatMap((all) =>
+  const crowded = [...tiers.values()].filter(
+    (all) => new Set(all.map(({ spec }) => spec?.nodeName)).size < 3,
+  );
+  return crowded.flatMap((all) =>
     [...Map.groupBy(all, ({ spec }) => spec?.nodeName ?? "")]
       .filter(([, together]) => together.length > 1)
       .map(([node, together]) => ({ node, together, all })),

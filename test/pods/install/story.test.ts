@@ -10,6 +10,7 @@ import { eventually } from "../../support/eventually.ts";
 import { skipAfterFailure } from "../../support/skip-after-failure.ts";
 import { allWell } from "../example-pods.ts";
 import { removeResources, uninstallChart } from "../installed.ts";
+import { problemsIn } from "../observed-symptoms.ts";
 import { kubectl, openedRig, read, spillway, systemNamespace } from "../pod-cluster.ts";
 import { PortForward } from "../port-forward.ts";
 import { forwardCommand, quickStartCommands, runCommand } from "../quick-start.ts";
@@ -128,7 +129,9 @@ test("spillway status, kubectl describe and spillway explain report a healthy ex
   // Pods that keep sessions are the last that are ready.
   await eventually(
     () => {
-      expect(spillway(["status", "-n", namespace])).toContain("no problems");
+      // Two nodes are too few for three replicas, and nothing else is wrong.
+      const problems = problemsIn(namespace).filter(({ text }) => !text.includes("TooFewMachines"));
+      expect(problems).toEqual([]);
       return true;
     },
     { intervalMs: 500 },

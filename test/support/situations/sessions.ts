@@ -81,7 +81,7 @@ export const sessionSituations: readonly Situation[] = [
   },
   {
     name: "no-primary",
-    what: "Two or more relief pods are missing, or cannot reach each other. Reads and writes of sessions fail, and nobody is signed out.",
+    what: "Two or more relief pods with the same sessions are missing, or cannot reach each other. Reads and writes of sessions fail, and nobody is signed out.",
     says: { condition: "Ready=False NoPrimary", alert: "SpillwaySessionsWithoutPrimary" },
     next: "Bring back the pods that the message names. Do not delete the ones that still run.",
     reproducedBy: {
@@ -91,7 +91,7 @@ export const sessionSituations: readonly Situation[] = [
   },
   {
     name: "dead-nodes",
-    what: "Relief pods stay `Terminating` on dead nodes. The operator does not replace them, because they have claims or another one is missing too.",
+    what: "Relief pods stay `Terminating` on dead nodes. The operator does not replace them, because they have claims or another one with the same sessions is missing too.",
     says: {
       condition: "Degraded=True ReliefPodsStuck",
       status: ["CONDITION", "switched off"],
@@ -104,14 +104,14 @@ export const sessionSituations: readonly Situation[] = [
   },
   {
     name: "few-machines",
-    what: "The cluster has fewer nodes than the tier has relief pods. If one node fails, sessions may lose two or all three replicas.",
-    says: { condition: "Redundant=False TooFewMachines" },
+    what: "The relief pods run on fewer than three nodes. If one node fails, sessions may lose two or all three replicas.",
+    says: { condition: "Redundant=False TooFewMachines", status: ["CONDITION", "TooFewMachines"] },
     next: "Add a node. The operator then moves a pod there.",
     reproducedBy: "pods",
   },
   {
     name: "shared-node",
-    what: "Relief pods share a node although another one is free, for example after a drain. If all three share it and it fails, every user is signed out.",
+    what: "The relief pods use fewer than three nodes although another one is free, for example after a drain. If all three share it and it fails, every user is signed out.",
     says: { status: ["RELIEF_PODS_SHARE_NODE", "share the node"], check: "share the node" },
     next: "The operator moves one, unless it has `watchNamespaces`. Otherwise delete the pod that the message names. If it comes back to the same node, look at the free CPU and memory of the others, and at the zone of its disk.",
     reproducedBy: "three nodes",

@@ -31,9 +31,9 @@ test("resources that need no action pass the check", () => {
   expect(checkResources(well)).toMatchObject([{ status: "ok" }]);
 });
 
-test("too few Kubernetes nodes are reported, but do not fail the check", () => {
+test("too few Kubernetes nodes are a warning, which does not fail the check", () => {
   expect(checkResources([demand("small", "Redundant=False TooFewMachines")])).toMatchObject([
-    { status: "ok", text: withFacts("TooFewMachines") },
+    { status: "warning", text: withFacts("TooFewMachines") },
   ]);
 });
 

@@ -3,6 +3,7 @@ import { ClusterError } from "../../../../../cli/cluster/cluster-error.ts";
 import {
   clusterSections,
   clusterStatus,
+  conditionProblems,
   type ObservedNamespace,
   type ObservedPod,
 } from "../../../../../cli/cluster/status/cluster-status.ts";
@@ -445,6 +446,12 @@ test("a missing primary or backup is reported once, and not if the primary was n
   expect(formatStatus(clusterSections(unasked))).toMatch(
     /thumbs {2}99 ready .* no report of a primary/,
   );
+});
+
+test("a tier that would not survive the loss of a node is a problem", () => {
+  const conditions = [condition("Redundant", "False", "TooFewMachines", "Add a node.")];
+  const tier = { name: "carts", live: true, conditions } as Parameters<typeof conditionProblems>[1];
+  expect(conditionProblems("SessionTier", tier)).toMatchObject([{ code: "CONDITION" }]);
 });
 
 test("a primary whose pod is gone is still called by its name", () => {
