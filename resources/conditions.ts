@@ -28,7 +28,7 @@ export const conditionReasons = {
   CopiesMissing:
     "Some relief pods of a SessionTier do not run, are still copying, or are cut off from the others. Look at the pods that the message names, and at the events of their StatefulSet.",
   NoPrimary:
-    "Two or more relief pods of a SessionTier are not ready, so some or all partitions have no primary. Reads and writes of their sessions fail with `SESSIONS_AWAY`, and nobody is signed out. See docs/runbooks/sessions-without-primary.md. For a Demand with durability Replicated: its primary has ended, does not report or is no longer selected, and no other pod has taken over yet. Adds wait, and then fail with `QUEUE_AWAY`. If it stays like this, look at the pods in `status.term`.",
+    "Two or more relief pods with the same sessions are missing or do not reach each other, so some or all partitions have no primary. Reads and writes of their sessions fail with `SESSIONS_AWAY`, and nobody is signed out. See docs/runbooks/sessions-without-primary.md. For a Demand with durability Replicated: its primary has ended, does not report or is no longer selected, and no other pod has taken over yet. Adds wait, and then fail with `QUEUE_AWAY`. If it stays like this, look at the pods in `status.term`.",
   NoEligiblePod:
     "No pod runs that may keep the queue of a Demand with durability Replicated, as after the end of a Job. The next pod that starts begins a new queue.",
   PrimaryAlone:
@@ -44,9 +44,9 @@ export const conditionReasons = {
   PeerPortBlocked:
     "For 15 s, sidecars have been unable to connect to a pod that has the queue, although the operator hears both sides. A NetworkPolicy, a service mesh or a firewall blocks the port that the message names. See docs/install.md#service-meshes.",
   ReliefPodsStuck:
-    "Relief pods are still terminating a minute after their grace period, usually because their node is dead. The operator does not replace them, because they have claims or another relief pod is missing too. Switch their nodes off, then run the command in the message.",
+    "Relief pods are still terminating a minute after their grace period, usually because their node is dead. The operator does not replace them, because they have claims or another pod with the same sessions is missing too. Switch their nodes off, then run the command in the message.",
   TooFewMachines:
-    "Some relief pods share a node, so its loss would take two or all three replicas of some sessions. Add a node. If one is free, the operator moves a pod there. If that has failed, the message says why.",
+    "The relief pods run on fewer than three nodes, or those of one node have no room for their share of the sessions. So the loss of a node would take two or all three replicas of some sessions. Add a node. If one is free, the operator moves a pod there. If that has failed, the message says why.",
   ReliefUnreachable:
     "The relief pods of a SessionTier are ready, but no front gets their responses. Reads and writes fail with `SESSIONS_AWAY`. Check the NetworkPolicies of the namespace, and read the logs of the fronts' sidecars.",
   ValkeyAway:
@@ -60,7 +60,7 @@ export const conditionReasons = {
   WritesLost:
     "Two relief pods of a SessionTier lost power or their stores together in the last hour. Sessions work, but recent writes and sign-outs may be lost. Revoke again the sessions that matter.",
   SessionsMove:
-    "The number of relief pods of a SessionTier or the zone of one is changing, and sessions are being copied.",
+    "The number of relief pods of a SessionTier is changing, or some have moved to another node or zone. Sessions are being copied.",
   ScaledToZero:
     "There is no work, so the Capability is scaled to zero. New items start its pods again.",
   NoProducers:

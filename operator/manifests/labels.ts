@@ -38,7 +38,7 @@ export const annotations = {
    * The name of the pod's volume that stores queues with durability `Disk` beyond the pod's life.
    */
   stateVolume: "spillway.dev/state-volume",
-  /** On a relief StatefulSet: the epoch, the current and next ring size, the pods and the zones. */
+  /** On a relief StatefulSet: the epoch, the current and next size, the pods and their places. */
   ring: "spillway.dev/ring",
   /** On the Lease: the uid of the ServiceAccount that the holder uses. */
   account: "spillway.dev/service-account-uid",

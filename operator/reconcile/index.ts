@@ -20,7 +20,15 @@ export {
 export type { KeptQueue } from "./scaling/kept-queues.ts";
 export { reconcileDemand } from "./demand/demand.ts";
 export { failoverEvents, lossOfTerm } from "./demand/replicated-demand.ts";
-export { isChangingZone, type ReliefPod, nextRing, type Ring, initialRing } from "./tier/ring.ts";
+export { domainsOf, type Places } from "./tier/places.ts";
+export {
+  initialRing,
+  isChanging,
+  nextRing,
+  recordedPlaces,
+  type ReliefPod,
+  type Ring,
+} from "./tier/ring.ts";
 export { describeFailedMove, type Move, Spreading } from "./tier/spreading.ts";
 export { type StuckPods, stuckReliefPods } from "./tier/stuck-relief-pods.ts";
 export { type ObservedRelays, reconcileTier } from "./tier/session-tier.ts";

@@ -32,10 +32,16 @@ test("a subscribed front gets each event, or `missed` after it", () => {
   }
 });
 
-test("sessions stay linearizable while the zones of members change", () => {
+test("sessions stay linearizable while members move to other hosts and zones", () => {
   const runs = [7_001, 7_002, 7_006, 7_007, 7_030, 7_090].map(runSessionsSimulation);
   expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
   expect(runs.reduce((sum, { facts }) => sum + facts.epochs, 0)).toBeGreaterThan(6);
+});
+
+test("five members on three hosts serve every session after one host has died", () => {
+  const runs = [7_035, 7_095, 7_155, 7_215].map(runSessionsSimulation);
+  expect(runs.map(({ facts }) => facts.single?.fault)).toEqual(runs.map(() => "podKilled"));
+  expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
 });
 
 test("the operations of the Redis listener are linearizable", () => {

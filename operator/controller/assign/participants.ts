@@ -15,7 +15,14 @@ import {
 import type { CachedTier } from "../cache/cached-resource.ts";
 import { type CachedPod, reliefTierOf } from "../cache/cluster-objects.ts";
 import { servedTierOf } from "../cache/pod-view.ts";
-import { type Ring, initialRing, isChangingZone } from "../../reconcile/index.ts";
+import {
+  domainsOf,
+  initialRing,
+  isChanging,
+  type Places,
+  recordedPlaces,
+  type Ring,
+} from "../../reconcile/index.ts";
 import type { ReliefPodSlot, ClusterCache, RelayPods } from "../cache/cluster-cache.ts";
 
 interface Memo {
@@ -79,16 +86,14 @@ function buildParticipants(
     readonly relays: readonly string[];
   },
 ): Participants {
-  const { epoch, members, next } = ring;
-  const ownersOf = (count: number, zones: Ring["zones"]) =>
-    pods.slice(0, count).map((pod, at) => ({ ...pod, zone: zones?.[at] ?? "" }));
-  const isChanging = next !== members || isChangingZone(ring);
+  const { current, next } = recordedPlaces(ring);
+  const ownersOf = (places: Places) => domainsOf(places).map((it, at) => ({ ...pods[at], ...it }));
   return create(ParticipantsSchema, {
     fronts: fronts.map((pod) => pod.metadata.uid ?? ""),
     relays: [...relays],
-    owners: ownersOf(members, ring.zones),
-    nextOwners: isChanging ? ownersOf(next, ring.nextZones) : [],
-    epoch: BigInt(epoch),
+    owners: ownersOf(current),
+    nextOwners: isChanging(ring) ? ownersOf(next) : [],
+    epoch: BigInt(ring.epoch),
     hashSeed: cachedSpec?.summary?.relief?.hashSeed ?? seedOf(metadata.uid),
   });
 }

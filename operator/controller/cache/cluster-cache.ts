@@ -267,7 +267,8 @@ export class ClusterCache extends Caches {
       const zone = cached.metadata.labels?.[zoneLabel];
       const restart = this.#restartOf(cached);
       const observed = { pod, uid, deletion, stored, start, nodeName, zone, restart };
-      return { ...observed, isReady: isReady(cached) && restart === undefined };
+      const { isOnLostNode } = cached;
+      return { ...observed, isOnLostNode, isReady: isReady(cached) && restart === undefined };
     });
   }
 

@@ -9,7 +9,7 @@ import {
   reliefSetName,
 } from "../../injection/index.ts";
 import { annotations, fieldManagers, labels, type Manifest } from "../../manifests/index.ts";
-import { nextRing, type ReliefPod, type Ring } from "../../reconcile/index.ts";
+import { nextRing, recordedPlaces, type ReliefPod, type Ring } from "../../reconcile/index.ts";
 import {
   type ApiClient,
   ApiError,
@@ -102,29 +102,27 @@ function slimWithLabel(metadata: ObjectMeta, label: string): ObjectMeta {
 }
 
 /**
- * The annotation has the ring's fields in their order, such as `8 3 4 4 ,, a,b,c,a`. The two lists
- * of zones are left out if no member has one.
+ * The annotation has the ring's fields in their order, such as `8 3 4 4 ,, a/w,b/x,c/y,a/z`. The
+ * two lists of places are left out if none is known.
  */
-function formatRing({ epoch, members, next, pods, zones = [], nextZones = [] }: Ring): string {
-  const hasZones = [...zones, ...nextZones].some((zone) => zone !== "");
-  const listOf = (all: readonly string[], length: number): string =>
-    Array.from({ length }, (_, at) => all[at] ?? "").join();
-  const lists = hasZones ? [listOf(zones, members), listOf(nextZones, next)] : [];
-  return [epoch, members, next, pods, ...lists].join(" ");
+function formatRing(ring: Ring): string {
+  const { current, next } = recordedPlaces(ring);
+  const lists = [...current, ...next].some((it) => it !== "") ? [current.join(), next.join()] : [];
+  return [ring.epoch, ring.members, ring.next, ring.pods, ...lists].join(" ");
 }
 
-/** A zone is the value of a label, so it has at most 63 of these characters. */
+/** There are at most 15 places, each with a zone of 63 characters and a node's name of 253. */
 const ringPattern =
-  /^(\d{1,15}) (\d{1,2}) (\d{1,2}) (\d{1,2})(?: ([-\w.,]{1,960}) ([-\w.,]{1,960}))?$/;
+  /^(\d{1,15}) (\d{1,2}) (\d{1,2}) (\d{1,2})(?: ([-\w.,/]{1,4800}) ([-\w.,/]{1,4800}))?$/;
 
 function parseRing(text: string): Ring | undefined {
   const found = ringPattern.exec(text);
   if (found === null) return undefined;
   const [, epoch = 0, members = 0, next = 0, pods = 0] = found.map(Number);
-  const [zones, nextZones] = [found[5]?.split(","), found[6]?.split(",")];
+  const [places, nextPlaces] = [found[5]?.split(","), found[6]?.split(",")];
   return Math.min(members, next) === 0 || pods < Math.max(members, next)
     ? undefined
-    : { epoch, members, next, pods, zones, nextZones };
+    : { epoch, members, next, pods, places, nextPlaces };
 }
 
 export interface WorkloadsComponents {

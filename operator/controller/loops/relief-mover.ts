@@ -79,7 +79,7 @@ export class ReliefMover {
       const move = this.observe(tier).choose(nodes, cluster.nowMs());
       if (move !== undefined && (await this.#evict(tier.metadata, move, signal))) {
         spreading.evicted(move, cluster.nowMs());
-        const note = `Evicted pod ${move.pod}, because it shares ${move.nodeName} with another relief pod, and ${move.freeNodes[0] ?? ""} has none.`;
+        const note = `Evicted pod ${move.pod}, because it shares ${move.nodeName} with another relief pod, and ${move.freeNodes[0] ?? ""} has fewer.`;
         recordEvents(recorder, tier, [{ type: "Normal", reason: "ReliefPodEvicted", note }]);
       }
     }

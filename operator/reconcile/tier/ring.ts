@@ -5,17 +5,26 @@
  * Membership changes in steps. First any new pods are started. Then writes go to both the old and
  * the new members, and then to the new members alone. Finally, surplus pods are removed.
  *
- * Replicas are placed by zone, so zones belong to the epoch, and a member gets another zone by the
- * same steps. One zone changes at a time, which gives a partition at most one new owner. Three
- * members own every partition whatever their zones are, so theirs are only recorded when a fourth
- * joins.
+ * Replicas are placed by zone and by Kubernetes node (places.ts), so the members' places belong to
+ * the epoch, and the ring follows pods that have moved by the same steps. It follows all of them in
+ * one change, because the layouts in between may have a lone pod that must hold every session. Each
+ * partition keeps its first owner, which has the highest score wherever it runs. The ring does not
+ * take a layout that would overfill a pod. Three members own every partition wherever they run, so
+ * their places are only recorded when a fourth joins.
  */
 import { maxLeaving, nextMembership } from "../../../runtime/pure/next-membership.ts";
 import type { FrontReport } from "../observed.ts";
+import {
+  effectiveMembers,
+  isSameLayout,
+  type Places,
+  placesOf,
+  replicationFactor,
+} from "./places.ts";
 
 /** The membership of a ring. */
 export interface Ring {
-  /** Grows by 1 with each change of the members or their zones. */
+  /** Grows by 1 with each change of the members or their places. */
   readonly epoch: number;
   /** The number of pods that store the sessions. */
   readonly members: number;
@@ -23,14 +32,11 @@ export interface Ring {
   readonly next: number;
   /** The replicas of the StatefulSet. It includes pods that are about to join or have just left. */
   readonly pods: number;
-  /** The zone of each member, by ordinal. An absent or empty entry means that it has none. */
-  readonly zones?: readonly string[] | undefined;
-  /** The zones after the change in progress, or `zones` if there is none. */
-  readonly nextZones?: readonly string[] | undefined;
+  /** Where the members ran when the ring last followed them. Missing entries are unknown. */
+  readonly places?: Places | undefined;
+  /** The places after the change in progress, or `places` if there is none. */
+  readonly nextPlaces?: Places | undefined;
 }
-
-/** The number of replicas of each session. */
-export const replicationFactor = 3;
 
 /** The expected ring of a tier whose relief pods have not been created yet. */
 export const initialRing: Ring = { epoch: 0, members: 3, next: 3, pods: 3 };
@@ -58,6 +64,8 @@ export interface ReliefPod {
   readonly start?: string | undefined;
   /** The Kubernetes node that it runs on. Absent until it is scheduled. */
   readonly nodeName?: string | undefined;
+  /** That node has stopped reporting, so the pod's last report may be old. */
+  readonly isOnLostNode?: boolean | undefined;
   /** The zone of that node. Absent if it is not known. */
   readonly zone?: string | undefined;
 }
@@ -97,16 +105,40 @@ export function nextRing(ring: Ring | undefined, observed: ObservedRing): Ring {
   const areInSync = participants.every(({ stored }) => stored?.syncedEpoch === epoch);
   if (next !== members) return stepTowards(next, ring, { ...observed, areInSync });
   if (!areInSync) return ring;
-  if (isChangingZone(ring)) return { ...ring, epoch: epoch + 1, zones: ring.nextZones };
+  if (isChanging(ring)) return { ...ring, epoch: epoch + 1, places: ring.nextPlaces };
   const resized = resize(ring, observed);
-  return resized === ring ? changeZone(ring, participants) : resized;
+  return resized === ring ? follow(ring, participants) : resized;
 }
 
-/** Whether the change in progress gives one of the members another zone. */
-export function isChangingZone({ members, next, zones = [], nextZones = [] }: Ring): boolean {
-  return (
-    members === next && ordinals(members).some((at) => (zones[at] ?? "") !== (nextZones[at] ?? ""))
-  );
+/** The places by which the epoch chooses owners, with one entry for each member. */
+export function recordedPlaces(ring: Ring): { readonly current: Places; readonly next: Places } {
+  const listOf = (count: number, places: Places = []) =>
+    ordinals(count).map((at) => places[at] ?? "");
+  return { current: listOf(ring.members, ring.places), next: listOf(ring.next, ring.nextPlaces) };
+}
+
+/** Whether the members or their places are changing. */
+export function isChanging(ring: Ring): boolean {
+  const { current, next } = recordedPlaces(ring);
+  return ring.members !== ring.next || current.join() !== next.join();
+}
+
+/** Whether these places fill no pod beyond `utilization.max`, or none more than the ring's do. */
+export function hasRoom(ring: Ring, places: Places, reliefPods: readonly ReliefPod[]): boolean {
+  const effective = effectiveMembers(places);
+  // Whatever a pod reports, it counts for no more than a full one.
+  const total = sharesOf(ring, reliefPods).reduce((sum, share) => sum + Math.min(1, share), 0);
+  const isNoWorse = effective >= effectiveMembers(recordedPlaces(ring).current);
+  return isNoWorse || total / effective <= utilization.max;
+}
+
+/** The fraction of its capacity that each member uses. */
+function sharesOf({ members }: Ring, reliefPods: readonly ReliefPod[]): number[] {
+  return reliefPods
+    .slice(0, members)
+    .map(({ stored }) =>
+      stored === undefined ? 0 : stored.entries / Math.max(1, stored.capacity),
+    );
 }
 
 /** Begins to resize a ring that is in sync. @returns the same ring if there is nothing to do. */
@@ -139,42 +171,47 @@ function stepTowards(
   const counts = { members: step.members.length, next: (step.next ?? step.members).length };
   const stepped = { ...ring, ...counts, epoch: epoch + 1 };
   if (step.next === undefined) {
-    const zones = counts.members === members ? ring.zones : ring.nextZones;
-    return { ...stepped, zones, nextZones: zones };
+    const places = counts.members === members ? ring.places : ring.nextPlaces;
+    return { ...stepped, places, nextPlaces: places };
   }
-  const nextZones = step.next.map((at) => {
-    const isFree = at >= members || members <= replicationFactor;
-    return (isFree ? reliefPods[at]?.zone : ring.zones?.[at]) ?? "";
-  });
-  return { ...stepped, nextZones };
+  const nextPlaces =
+    counts.next > members
+      ? placesAfterJoin(ring, reliefPods)
+      : recordedPlaces(ring).current.slice(0, counts.next);
+  return { ...stepped, nextPlaces };
 }
 
-/** Begins to give one member the zone that its pod is in. */
-function changeZone(ring: Ring, members: readonly ReliefPod[]): Ring {
+/**
+ * The members keep their layout, so that a partition gets at most one new owner. If the joining pod
+ * would be too full at its own place, it is counted to that of a member until `follow` has room.
+ */
+function placesAfterJoin(ring: Ring, reliefPods: readonly ReliefPod[]): Places {
+  const { members } = ring;
+  const { current } = recordedPlaces(ring);
+  const observed = placesOf(reliefPods.slice(0, members + 1));
+  const [ofMembers, own = ""] = [observed.slice(0, members), observed[members]];
+  const isFree = members <= replicationFactor || isSameLayout(current, ofMembers);
+  const kept = isFree ? ofMembers : current;
+  const wanted = [...kept, own];
+  if (hasRoom(ring, wanted, reliefPods)) return wanted;
+  return kept
+    .map((place) => [...kept, place])
+    .reduce((best, it) => (effectiveMembers(it) > effectiveMembers(best) ? it : best), wanted);
+}
+
+/** Begins to give the members the places of their pods, if that changes any owner. */
+function follow(ring: Ring, members: readonly ReliefPod[]): Ring {
   // A rollout or a drain is better finished first, because it moves more pods.
   const isSettled = members.every(({ isReady, deletion }) => isReady && deletion === undefined);
   if (members.length <= replicationFactor || !isSettled) return ring;
-  const zones = members.map((_, at) => ring.zones?.[at] ?? "");
-  const moved = members.findIndex(({ zone = "" }, at) => zone !== zones[at]);
-  if (moved === -1) return ring;
-  const nextZones = zones.with(moved, members[moved]?.zone ?? "");
-  return { ...ring, epoch: ring.epoch + 1, nextZones };
+  const nextPlaces = placesOf(members);
+  const hasMoved = !isSameLayout(recordedPlaces(ring).current, nextPlaces);
+  if (!hasMoved || !hasRoom(ring, nextPlaces, members)) return ring;
+  return { ...ring, epoch: ring.epoch + 1, nextPlaces };
 }
 
 function ordinals(length: number): number[] {
   return Array.from({ length }, (_, ordinal) => ordinal);
-}
-
-/**
- * The number of evenly filled pods that hold as many sessions as the first `count` members. With
- * two or three zones, each zone has a replica of every session, so the smallest zone is the limit.
- */
-export function effectiveMembers({ zones = [] }: Pick<Ring, "zones">, count: number): number {
-  // A member without a zone is a zone of its own.
-  const byZone = Map.groupBy(ordinals(count), (at) => ((zones[at] ?? "") === "" ? at : zones[at]));
-  if (byZone.size > replicationFactor) return count;
-  const smallest = Math.min(...[...byZone.values()].map(({ length }) => length));
-  return Math.min(count, replicationFactor * smallest);
 }
 
 function desiredMembers(
@@ -182,15 +219,12 @@ function desiredMembers(
   { reliefPods, minReplicas, maxReplicas }: ObservedRing,
 ): number {
   const { members, pods } = ring;
-  const shares = reliefPods
-    .slice(0, members)
-    .map(({ stored }) =>
-      stored === undefined ? 0 : stored.entries / Math.max(1, stored.capacity),
-    );
+  const { current } = recordedPlaces(ring);
+  const shares = sharesOf(ring, reliefPods);
   // The second fullest pod counts, so that no pod decides alone. Each session is on three pods.
-  // With uneven zones the fullest counts, because it may be the only one of the smallest zone.
+  // With uneven places the fullest counts, because it may be the only one of its zone or node.
   const [first = 0, second = first] = shares.toSorted((left, right) => right - left);
-  const effective = effectiveMembers(ring, members);
+  const effective = effectiveMembers(current);
   const used = effective < members ? first : second;
   const bounded = (count: number): number => Math.min(maxReplicas, Math.max(minReplicas, count));
   // Hysteresis: once pods were started for growth, a few expired sessions do not cancel it.
@@ -199,7 +233,7 @@ function desiredMembers(
   }
   if (used >= utilization.min) return bounded(members);
   const fewer = Math.ceil((members * used) / utilization.target);
-  // The pods that leave next may be most of one zone.
-  const left = effectiveMembers(ring, Math.max(bounded(fewer), members - maxLeaving));
+  // The pods that leave next may be most of one zone or node.
+  const left = effectiveMembers(current.slice(0, Math.max(bounded(fewer), members - maxLeaving)));
   return bounded((effective * used) / left > utilization.max ? members : fewer);
 }

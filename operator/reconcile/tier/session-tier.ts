@@ -9,13 +9,9 @@ import { acceptance } from "../accepted.ts";
 import type { ConditionValue } from "../conditions.ts";
 import { withSessionLoss } from "../losses.ts";
 import type { FrontReport, Observed } from "../observed.ts";
-import {
-  effectiveMembers,
-  isChangingZone,
-  type ReliefPod,
-  replicationFactor,
-  type Ring,
-} from "./ring.ts";
+import { effectiveMembers, replicationFactor } from "./places.ts";
+import { missingPods, redundancy } from "./redundancy.ts";
+import { initialRing, isChanging, recordedPlaces, type ReliefPod, type Ring } from "./ring.ts";
 import { createReconciler } from "../served.ts";
 import {
   asExpected,
@@ -24,7 +20,7 @@ import {
   rollingOut,
   sidecarsMissing,
 } from "../sidecar-conditions.ts";
-import { describeFailedMove, type Move } from "./spreading.ts";
+import type { Move } from "./spreading.ts";
 import { type StuckPods, syncedEpochOf } from "./stuck-relief-pods.ts";
 import type { Survey } from "../survey.ts";
 
@@ -67,7 +63,12 @@ export const reconcileTier = createReconciler<
   computeConditions: (surveyed, { refusal, read, observed }) => {
     const { reliefPods, ring, stuck, relays, usesValkey = false } = observed;
     const unapplied = notApplied(surveyed, read.ok ? read.resource.spec.front.selector : {});
-    const missing = missingPods(reliefPods ?? [], usesValkey);
+    const members = {
+      reliefPods: reliefPods ?? [],
+      ring: ring ?? initialRing,
+      isLeaderNew: surveyed.settlesAfterMs > 0,
+    };
+    const missing = missingPods(members, usesValkey);
     // New sessions are refused only if two of their owners are full.
     const full = (reliefPods ?? []).filter(isFull).length >= 2 ? storageFull : undefined;
     const served = reliefPods === undefined && surveyed.applied.length > 1 ? notShared : serving;
@@ -86,7 +87,7 @@ export const reconcileTier = createReconciler<
         writesLost(reliefPods ?? []) ??
         asExpected,
       ...(reliefPods !== undefined &&
-        !usesValkey && { Redundant: redundancy(reliefPods, observed.failedMove) }),
+        !usesValkey && { Redundant: redundancy(members, observed.failedMove) }),
     };
   },
   statusOf: (counts, frame) => ({ ...counts, ...frame }),
@@ -133,7 +134,7 @@ function countsOf(
 /** The totals of a tier, from the mean of its relief pods. Each session is on three of them. */
 function storedTotals(
   reliefPods: readonly ReliefPod[],
-  ring?: Ring,
+  ring = initialRing,
 ): Pick<Counts, "entries" | "capacity"> {
   const known = reliefPods.flatMap((it) => (isInSync(it) ? (it.stored ?? []) : []));
   if (known.length === 0) return {};
@@ -142,7 +143,7 @@ function storedTotals(
     return Math.min(maxSum, Math.round((mean * pods) / replicationFactor));
   };
   // The capacity is estimated from the size of the stored sessions, so it is 0 without any.
-  const capacity = shareOf("capacity", effectiveMembers(ring ?? {}, reliefPods.length));
+  const capacity = shareOf("capacity", effectiveMembers(recordedPlaces(ring).current));
   return { entries: shareOf("entries", reliefPods.length), ...(capacity > 0 && { capacity }) };
 }
 
@@ -161,8 +162,9 @@ function isInSync(reliefPod: ReliefPod): boolean {
 
 /** `Progressing` while the membership of the ring changes. */
 function membershipChange(ring: Ring | undefined): ConditionValue | undefined {
-  if (ring !== undefined && isChangingZone(ring)) {
-    const message = "Sessions are being copied, because a relief pod is in another zone now.";
+  if (ring !== undefined && ring.members === ring.next && isChanging(ring)) {
+    const message =
+      "Sessions are being copied, so that their replicas are on different nodes and zones.";
     return { status: "True", reason: "SessionsMove", message };
   }
   if (ring === undefined || ring.members === ring.pods) return undefined;
@@ -184,35 +186,6 @@ const storageFull: ConditionValue = {
   message:
     "The pods that keep the sessions are full, so nobody new can sign in. Raise spec.relief.expansion.memory, enlarge their disks, or lower spec.ttl.idle.",
 };
-
-/**
- * A partition needs two of its three owners, and any two pods own some partitions together. A pod
- * that knows of a partition without a primary is not ready, so that case is counted here too.
- */
-function missingPods(
-  reliefPods: readonly ReliefPod[],
-  usesValkey: boolean,
-): { readonly ready?: ConditionValue; readonly degraded?: ConditionValue } {
-  const missing = notReady(reliefPods);
-  if (missing.length === 0) return {};
-  const [refusal = ""] = reliefPods.flatMap(({ pod, stored }) =>
-    stored?.unknownFormat === undefined ? [] : ` At ${pod}, ${stored.unknownFormat}.`,
-  );
-  const named = `These relief pods are not ready: ${missing.join(", ")}.${refusal}`;
-  const reason = usesValkey ? "ValkeyAway" : "CopiesMissing";
-  if (missing.length === 1) {
-    const message = `${named} Sessions work, but not if a second pod stops, so do not start a rollout now.`;
-    return { degraded: { status: "True", reason, message } };
-  }
-  const remedy = usesValkey
-    ? "Check whether the Valkey of spec.relief.valkey can be reached, and read the logs of these pods."
-    : "Check whether these pods run and reach each other.";
-  const message = `${named} So sessions have no primary, and their reads and writes fail with SESSIONS_AWAY. ${remedy}`;
-  return {
-    ready: { status: "False", reason: usesValkey ? reason : "NoPrimary", message },
-    degraded: { status: "True", reason, message },
-  };
-}
 
 /** The relief pods may be ready and still be of no use, as behind a NetworkPolicy. */
 function reliefUnreachable({ applied }: Survey<FrontReport>): ConditionValue | undefined {
@@ -250,35 +223,6 @@ function relaysMissing(relays: ObservedRelays | undefined): ConditionValue | und
   const effect = ready === 0 ? "The fronts connect to the relief pods directly." : "Sessions work.";
   const message = `${String(ready)} of ${String(desired)} relay pods are ready. ${effect} If it stays like this, look at the Deployment and the pods with the label ${selector}.`;
   return { status: "True", reason: "RelaysMissing", message };
-}
-
-/** The condition `Redundant`: whether the tier survives the loss of any one pod or host. */
-function redundancy(reliefPods: readonly ReliefPod[], failedMove?: Move): ConditionValue {
-  const missing = notReady(reliefPods);
-  const nodeNames = new Set(reliefPods.flatMap(({ nodeName }) => nodeName ?? []));
-  if (missing.length > 0) {
-    const message = `Sessions have fewer than ${String(replicationFactor)} copies, because these pods are missing: ${missing.join(", ")}.`;
-    return { status: "False", reason: "CopiesMissing", message };
-  }
-  // Replicas are placed without regard to nodes, so any two pods have some sessions in common.
-  if (nodeNames.size >= Math.max(replicationFactor, reliefPods.length)) return redundant;
-  const next =
-    failedMove === undefined
-      ? "Add a node, or run spillway status to see whether one is free."
-      : describeFailedMove(failedMove);
-  const message = `The ${String(reliefPods.length)} relief pods run only on ${[...nodeNames].join(" and ")}. If a node with several of them fails, sessions lose several replicas at once. ${next}`;
-  return { status: "False", reason: "TooFewMachines", message };
-}
-
-const redundant: ConditionValue = {
-  status: "True",
-  reason: "AsExpected",
-  message: "Each session has three copies, on three nodes.",
-};
-
-/** A pod that is being deleted is about to stop, even if it is still ready. */
-function notReady(reliefPods: readonly ReliefPod[]): readonly string[] {
-  return reliefPods.filter((it) => !it.isReady || it.deletion !== undefined).map(({ pod }) => pod);
 }
 
 const serving: ConditionValue = {

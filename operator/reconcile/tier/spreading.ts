@@ -1,16 +1,18 @@
 /**
  * Moves relief pods apart. The scheduler only prefers to spread them, and never moves a pod. So
- * after a drain two stay on one node, and its loss would stop their sessions.
+ * after a drain two stay on one node, and its loss would stop their sessions. In a larger tier, a
+ * node with too few pods has no room for its replica of every session.
  *
- * The operator evicts one of them if a node without a relief pod admits it, and all have been ready
- * and in sync for a while. That wait lets a rollout finish, which ignores the disruption budget.
- * The budget keeps the eviction apart from those of drains.
+ * The operator evicts a pod of the fullest node if a *free* node admits it, and all have been ready
+ * and in sync for a while. A node is free if it has at least two relief pods fewer. The wait lets a
+ * rollout finish, which ignores the disruption budget. The budget keeps the eviction apart from
+ * those of drains.
  *
  * Only the scheduler knows whether the pod and its disk fit the free node. If the pods end up on
- * the same nodes as before, the operator stops until those change, or until a later search finds a
- * free node that it has not tried. A new leader has forgotten that, and tries once more.
+ * the same nodes and no more evenly, the operator stops until that changes, or until a later search
+ * finds a free node that it has not tried. A new leader has forgotten that, and tries once more.
  */
-import { isChangingZone, type ReliefPod, type Ring } from "./ring.ts";
+import { isChanging, type ReliefPod, type Ring } from "./ring.ts";
 import { syncedEpochOf } from "./stuck-relief-pods.ts";
 
 const spreadingTimes = { settleMs: 30_000, searchMs: 60_000, afterMoveMs: 3_600_000 } as const;
@@ -24,11 +26,19 @@ export interface Move {
   readonly freeNodes: readonly string[];
 }
 
+/** A move, and how the pods were spread before it. */
+interface LastMove {
+  readonly move: Move;
+  readonly nodes: string;
+  readonly crowding: number;
+  readonly atMs: number;
+}
+
 /** The moves of one tier. */
 export class Spreading {
   #pods: readonly ReliefPod[] = [];
   #searchAtMs = Infinity;
-  #last: { readonly move: Move; readonly nodes: string; readonly atMs: number } | undefined;
+  #last: LastMove | undefined;
   #failedMove: Move | undefined;
 
   /** When to call `choose`. Infinity while there is nothing to move, or a move would be unsafe. */
@@ -46,10 +56,10 @@ export class Spreading {
     this.#pods = pods;
     const isSettled =
       ring.members === ring.pods &&
-      ring.next === ring.pods &&
-      !isChangingZone(ring) &&
+      !isChanging(ring) &&
       pods.every((it) => it.isReady && !it.deletion && syncedEpochOf(it) === ring.epoch);
-    if (isSettled && this.#last?.nodes !== this.#nodes) this.#last = this.#failedMove = undefined;
+    const isOver = this.#last?.nodes !== this.#nodes || this.#crowding < this.#last.crowding;
+    if (isSettled && isOver) this.#last = this.#failedMove = undefined;
     if (!isSettled || this.#sharing.length === 0) {
       this.#searchAtMs = Infinity;
       return;
@@ -66,10 +76,12 @@ export class Spreading {
     if (nowMs < this.#searchAtMs) return undefined;
     const { afterMoveMs, searchMs } = spreadingTimes;
     this.#searchAtMs = nowMs + (this.#last === undefined ? searchMs : afterMoveMs);
-    const freeNodes = nodes.filter((name) => this.#pods.every((it) => it.nodeName !== name));
     const tried = new Set(this.#last?.move.freeNodes);
     // A pod that cannot return to its node might stay pending.
     const chosen = this.#sharing.findLast(({ nodeName = "" }) => nodes.includes(nodeName));
+    const freeNodes = nodes.filter(
+      (it) => this.#countOn(it) <= this.#countOn(chosen?.nodeName) - 2,
+    );
     if (chosen === undefined || freeNodes.every((it) => tried.has(it))) return undefined;
     const { pod, uid = "", nodeName = "" } = chosen;
     return { pod, uid, nodeName, freeNodes };
@@ -77,18 +89,29 @@ export class Spreading {
 
   /** Call this when the API server has accepted the eviction. */
   evicted(move: Move, nowMs: number): void {
-    this.#last = { move, nodes: this.#nodes, atMs: nowMs };
+    this.#last = { move, nodes: this.#nodes, crowding: this.#crowding, atMs: nowMs };
     this.#failedMove = undefined;
     this.#searchAtMs = Infinity;
+  }
+
+  #countOn(node: string | undefined): number {
+    return this.#pods.filter(({ nodeName }) => nodeName === node).length;
   }
 
   get #nodes(): string {
     return [...new Set(this.#pods.map(({ nodeName }) => nodeName ?? ""))].sort().join();
   }
 
+  /** It falls with each move to a free node. */
+  get #crowding(): number {
+    return this.#pods.reduce((sum, { nodeName }) => sum + this.#countOn(nodeName), 0);
+  }
+
+  /** The pods that share a node. Those of the fullest node come last. */
   get #sharing(): readonly ReliefPod[] {
     const byNode = Map.groupBy(this.#pods, ({ nodeName }) => nodeName);
-    return [...byNode.values()].filter(({ length }) => length > 1).flat();
+    const shared = [...byNode.values()].filter(({ length }) => length > 1);
+    return shared.sort((left, right) => left.length - right.length).flat();
   }
 }
 

@@ -3,18 +3,20 @@
  * and a StatefulSet creates no second pod of the same name. So a pod on a dead node stays
  * `Terminating`, and its sessions stay one replica short.
  *
- * The operator deletes such a pod by force if every other relief pod is in sync and reporting. The
- * node may only be cut off, so the old process may still run. That is safe for one pod: the other
- * owners reject it once its successor has copied from them. Two pods that are replaced together
- * could form a second majority with each other. The rule needs no memory to prevent that, because a
- * deleted pod is not in sync, and neither is its successor until it has copied.
+ * The operator deletes such a pod by force if every other owner of its partitions is in sync and
+ * reporting. The node may only be cut off, so the old process may still run. That is safe for one
+ * owner of a partition: the others reject it once its successor has copied from them. Two owners
+ * that are replaced together could form a second majority with each other. The rule needs no memory
+ * to prevent that, because a deleted pod is not in sync, and neither is its successor until it has
+ * copied. Pods that the ring has on one of three or more nodes share no partition (places.ts).
  *
  * A pod with a claim is left to a person, because its successor would open the same file.
  *
  * Source: Kubernetes, "Force Delete StatefulSet Pods".
  */
 import type { ConditionValue } from "../conditions.ts";
-import type { ReliefPod, Ring } from "./ring.ts";
+import { shareNoPartition } from "./places.ts";
+import { isChanging, recordedPlaces, type ReliefPod, type Ring } from "./ring.ts";
 
 /** A working kubelet removes a pod long before this time has passed after its grace period. */
 const stuckAfterMs = 60_000;
@@ -61,11 +63,19 @@ export function stuckReliefPods(observed: ObservedReliefPods, nowMs: number): St
     .slice(0, Math.max(ring.members, ring.next))
     .filter((it) => it.deletion !== undefined || syncedEpochOf(it) !== ring.epoch)
     .map(({ pod }) => pod);
-  const replace = stuck.find(({ pod }) => outOfSync.every((it) => it === pod));
+  const ordinalOf = (name: string): number => reliefPods.findIndex(({ pod }) => pod === name);
+  // During a change, one may be a current owner of a partition and the other a next one.
+  const areApart = (...names: string[]): boolean =>
+    !isChanging(ring) && shareNoPartition(recordedPlaces(ring).current, names.map(ordinalOf));
+  const replace = stuck.find(({ pod }) => {
+    // A pod that has left may not know that yet.
+    const isMember = ordinalOf(pod) < ring.members;
+    return outOfSync.every((it) => it === pod || (isMember && areApart(it, pod)));
+  });
   if (replace !== undefined && !hasClaims) return { replace, changesAfterMs };
   const why = hasClaims
     ? "The operator does not replace a pod that has a claim."
-    : `The operator replaces a pod only while all others are in sync, but these are not: ${outOfSync.join(", ")}.`;
+    : `The operator replaces a pod only while all others with its sessions are in sync, but these are not: ${outOfSync.join(", ")}.`;
   const names = stuck.map(({ pod }) => pod);
   const nodes = [...new Set(stuck.map(({ nodeName }) => nodeName))];
   const message =

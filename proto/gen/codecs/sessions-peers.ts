@@ -95,17 +95,19 @@ export function readView(from: WireReader, end: number): pb.View {
 
 export function writeMember(to: WireWriter, it: Init<pb.Member>): number {
   const end = to.size;
+  if (it.host !== undefined && it.host !== 0) to.uint32(24, it.host);
   if (it.zone !== undefined && it.zone !== "") to.string(18, it.zone);
   if (it.nodeId !== undefined && it.nodeId !== "") to.string(10, it.nodeId);
   return to.size - end;
 }
 
 export function readMember(from: WireReader, end: number): pb.Member {
-  from.count(2);
-  const it: pb.Member = { $typeName: "spillway.sessions.v1.Member", nodeId: "", zone: "" };
+  from.count(3);
+  const it: pb.Member = { $typeName: "spillway.sessions.v1.Member", nodeId: "", zone: "", host: 0 };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.nodeId = from.string(); break;
     case 18: it.zone = from.string(); break;
+    case 24: it.host = from.uint32(); break;
     default: from.skip(tag);
   }
   return it;

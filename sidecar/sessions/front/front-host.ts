@@ -11,7 +11,7 @@ import {
   ReconnectingChannel,
   type ReconnectingChannelComponents,
 } from "../../peers/named-channels.ts";
-import { type Epoch, isMajority, membersOf } from "../ring/index.ts";
+import { areEnough, type Epoch, membersOf } from "../ring/index.ts";
 import { partitionOf } from "../store/records/index.ts";
 import { type Call, type FrontMessage, valueBytesOf } from "../protocol/messages.ts";
 import {
@@ -103,7 +103,6 @@ export class FrontHost {
   });
   readonly #callers = new Map<number, Caller>();
   readonly #listeners: EventListeners;
-  #members: readonly string[] = [];
   #clearedTable: SharedTable | undefined;
   #lastCall = 0;
   /** The number of hits and calls at the start of the current period. */
@@ -145,7 +144,6 @@ export class FrontHost {
     this.#handle({ type: "window", calls });
     this.#handle({ type: "epoch", epoch });
     this.#channels.configure(nodes, relays);
-    this.#members = epoch.members.map(({ nodeId }) => nodeId);
     const pods = membersOf(epoch);
     for (const [pod, { channel }] of this.#pods) {
       if (pods.has(pod)) continue;
@@ -259,7 +257,7 @@ export class FrontHost {
 
   #reviewConnections(): void {
     const isConnected = (pod: string) => this.#pods.get(pod)?.opening.hasResponded === true;
-    this.#disconnectedAtMs = isMajority(this.#members, isConnected)
+    this.#disconnectedAtMs = areEnough(this.epoch, isConnected)
       ? Infinity
       : Math.min(this.#disconnectedAtMs, this.#components.machineClock.nowMs());
   }

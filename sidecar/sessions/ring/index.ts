@@ -21,6 +21,7 @@ export {
   type OwnerState,
 } from "./owner.ts";
 export {
+  areEnough,
   byPreference,
   type Epoch,
   isMajority,

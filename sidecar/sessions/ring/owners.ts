@@ -13,6 +13,11 @@ export interface Member {
   readonly nodeId: NodeId;
   /** Absent if unknown. Replicas are placed in different zones as far as there are enough. */
   readonly zone?: string;
+  /**
+   * Equal for the members of one host, which must have one zone. Absent if unknown. With fewer than
+   * three zones, replicas are still placed on different hosts. A host without a zone counts as one.
+   */
+  readonly host?: number;
 }
 
 /** One version of the membership. The operator, `spillway up` or consensus.ts creates epochs. */
@@ -56,12 +61,15 @@ const partitions = Array.from({ length: partitionCount }, (_, partition) => part
 /** The replication factor, if there are enough members. */
 export const replicaCount = 3;
 
-interface ScoredMember extends Required<Member> {
+interface ScoredMember {
+  readonly nodeId: NodeId;
+  readonly zone: string | number;
+  readonly host: string | number;
   readonly hash: number;
 }
 
-function scored({ nodeId, zone = nodeId }: Member): ScoredMember {
-  return { nodeId, zone, hash: hashLatin1(nodeId) };
+function scored({ nodeId, zone, host }: Member): ScoredMember {
+  return { nodeId, zone: zone ?? host ?? nodeId, host: host ?? nodeId, hash: hashLatin1(nodeId) };
 }
 
 /** A 32-bit hash of a member and a partition. */
@@ -119,7 +127,7 @@ function groupKeyOf({ current, next }: Owners): string {
   return [current, next].map((nodeIds) => nodeIds.toSorted().join(" ")).join("|");
 }
 
-/** Picks the members with the highest scores, and prefers zones that are not used yet. */
+/** Picks the members with the highest scores, and prefers an unused zone, then an unused host. */
 function chooseOwners(members: readonly ScoredMember[], partition: number): NodeId[] {
   const owners: ScoredMember[] = [];
   while (owners.length < replicaCount) {
@@ -128,7 +136,8 @@ function chooseOwners(members: readonly ScoredMember[], partition: number): Node
     for (const member of members) {
       if (owners.includes(member)) continue;
       const isNewZone = owners.every(({ zone }) => zone !== member.zone);
-      const score = scoreOf(member, partition) + (isNewZone ? 2 ** 32 : 0);
+      const isNewHost = owners.every(({ host }) => host !== member.host);
+      const score = scoreOf(member, partition) + (Number(isNewZone) + Number(isNewHost)) * 2 ** 32;
       if (score <= bestScore) continue;
       best = member;
       bestScore = score;
@@ -137,6 +146,18 @@ function chooseOwners(members: readonly ScoredMember[], partition: number): Node
     owners.push(best);
   }
   return owners.map(({ nodeId }) => nodeId);
+}
+
+/**
+ * Whether these members are a majority of all, or of the owners of every partition. The second may
+ * be fewer, as after the loss of a host with half of the members.
+ */
+export function areEnough(epoch: Epoch, isUp: (nodeId: NodeId) => boolean): boolean {
+  const ring = ringOf(epoch);
+  const all = epoch.members.map(({ nodeId }) => nodeId);
+  return (
+    isMajority(all, isUp) || partitions.every((it) => isMajority(ring.ownersOf(it).current, isUp))
+  );
 }
 
 /** Whether a majority of the owners has responded. True for an empty list. */

@@ -297,8 +297,11 @@ function readView(bytes: Uint8Array): View {
 }
 
 function viewOf(view: wire.View): View {
-  const memberOf = ({ nodeId, zone }: wire.Member): Member =>
-    zone === "" ? { nodeId } : { nodeId, zone };
+  const memberOf = ({ nodeId, zone, host }: wire.Member): Member => ({
+    nodeId,
+    ...(zone !== "" && { zone }),
+    ...(host !== 0 && { host }),
+  });
   const number = valid.integer(view.number);
   const [members, next] = [view.members.map(memberOf), view.next.map(memberOf)];
   if (members.length === 0 || Math.max(members.length, next.length) > maxMembers) malformed();

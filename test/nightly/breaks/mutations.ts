@@ -49,6 +49,20 @@ export const mutations: readonly SourceBreak[] = [
     to: "const tombstone = 0xffff_fffe;",
   },
   {
+    name: "mover-evicts-without-looking-again",
+    checker: "test/unit/operator/controller/loops/relief-mover.test.ts",
+    file: "operator/controller/loops/relief-mover.ts",
+    from: "this.observe(tier).choose(",
+    to: "spreading.choose(",
+  },
+  {
+    name: "owners-ignore-hosts",
+    checker: "test/unit/sidecar/sessions/ring/owners.test.ts",
+    file: "sidecar/sessions/ring/owners.ts",
+    from: "Number(isNewZone) + Number(isNewHost)",
+    to: "Number(isNewZone)",
+  },
+  {
     name: "failover-starts-a-delay-again",
     checker: "test/unit/sidecar/work/queue/restore.test.ts",
     file: "sidecar/work/queue/restore.ts",

@@ -89,10 +89,31 @@ export class Faults {
     podsApart: (p, q) => this.#separate(p, [q]),
   };
 
-  /** One member gets another zone. The members stay the same. */
-  readonly zoneChanged: Story = (p, q) => {
-    this.#tier.moveToAnyZone(this.#simulation.random.pick([p, q]).process.name);
-    this.#tier.changeMembers(this.#tier.members);
+  /** Some members get another host, and perhaps another zone. The members stay the same. */
+  readonly podsMoved: Story = (p) => {
+    const { members } = this.#tier;
+    for (const pod of members)
+      if (pod === p || this.#simulation.random.chance(0.5))
+        this.#tier.moveToAnyHost(pod.process.name);
+    this.#tier.changeMembers(members);
+  };
+
+  /** All pods of a host die for good. */
+  readonly hostDied: Story = (p) => {
+    for (const pod of this.#tier.onHostOf(p)) {
+      pod.kill({ losesDisk: false });
+      pod.isDead = true;
+    }
+  };
+
+  /** A host is cut off together with a front. Its pods are all replaced, and run on. */
+  readonly hostReplaced: Story = (p, _q, _r, front) => {
+    const lost = this.#tier.onHostOf(p);
+    const others = this.#tier.members.filter((it) => !lost.includes(it));
+    for (const pod of lost) {
+      this.#separate(pod, others);
+      this.#replace(pod, [front, ...lost, this.#simulation.random.pick(others)]);
+    }
   };
 
   readonly sequences: readonly Story[] = [

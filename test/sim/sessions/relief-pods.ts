@@ -43,7 +43,7 @@ export interface Simulation {
   readonly partitions: readonly number[];
   readonly maxHeldKeys: number;
   readonly staggerMs: number | undefined;
-  /** Whether replicas are placed by zone. */
+  /** Whether replicas are placed by zone and by host. */
   readonly hasZones?: boolean;
   readonly limits: Limits;
   /** Undefined: the fronts do not subscribe. */
@@ -233,8 +233,10 @@ export class ReliefPods {
   /** As the API server has it. */
   epoch: Epoch;
   onEpoch: (epoch: Epoch) => void = () => undefined;
-  /** The zones that the next change of members publishes. */
-  readonly #zones = new Map<string, string>();
+  /** The hosts that the next change of members publishes. */
+  readonly #hosts = new Map<string, number>();
+  /** The zones of the hosts 1 to 4. */
+  readonly #zones: string = "";
   readonly #oldAddresses: OldAddress[] = [];
   readonly #simulation: Simulation;
 
@@ -242,7 +244,10 @@ export class ReliefPods {
     this.#simulation = simulation;
     const names = [0, 1, 2, 3, 4].map((it) => `relief-${it}`);
     this.all = names.map((name) => new ReliefPod(name, this, simulation));
-    if (simulation.hasZones === true) for (const name of names) this.moveToAnyZone(name);
+    if (simulation.hasZones === true) {
+      this.#zones = simulation.random.pick(["", "aaaa", "aabb", "abcc"]);
+      for (const [at, name] of names.entries()) this.#hosts.set(name, 1 + (at % 3));
+    }
     this.epoch = { number: 1, members: this.#membersOf(this.all.slice(0, memberCount)) };
     for (const pod of this.members)
       simulation.world.after(250 * simulation.random.next(), () => pod.start());
@@ -293,10 +298,19 @@ export class ReliefPods {
     return owners.toSorted((one, other) => termOf(other) - termOf(one));
   }
 
-  /** Three replicas survive the loss of one disk at a time. */
+  /** The members that the operator would take to share no partition with a pod, and that pod. */
+  onHostOf(pod: ReliefPod): readonly ReliefPod[] {
+    const { members, next } = this.epoch;
+    const host = members.find(({ nodeId }) => nodeId === pod.process.name)?.host;
+    const hostCount = new Set(members.map((it) => it.host)).size;
+    if (host === undefined || next !== undefined || hostCount < 3) return [pod];
+    return members.filter((it) => it.host === host).map(({ nodeId }) => this.named(nodeId));
+  }
+
+  /** Three replicas survive the loss of one disk at a time, or of those of one host. */
   mayLoseDisk(pod: ReliefPod): boolean {
     const others = this.epoch.members.map(({ nodeId }) => this.named(nodeId));
-    const areReady = others.every((it) => it === pod || it.isReady);
+    const areReady = others.every((it) => it.isReady || this.onHostOf(pod).includes(it));
     return areReady && this.all.includes(pod) && others.length > 1 && !this.hasRivals;
   }
 
@@ -332,14 +346,15 @@ export class ReliefPods {
     poll();
   }
 
-  moveToAnyZone(name: string): void {
-    this.#zones.set(name, this.#simulation.random.pick(["a", "b", "c"]));
+  moveToAnyHost(name: string): void {
+    this.#hosts.set(name, this.#simulation.random.pick([1, 2, 3, 4]));
   }
 
   #membersOf(pods: readonly ReliefPod[]): Member[] {
     return pods.map(({ process: { name: nodeId } }) => {
-      const zone = this.#zones.get(nodeId);
-      return zone === undefined ? { nodeId } : { nodeId, zone };
+      const host = this.#hosts.get(nodeId);
+      const zone = host && this.#zones[host - 1];
+      return { nodeId, ...(host && { host }), ...(zone && { zone }) };
     });
   }
 

@@ -7,8 +7,9 @@
  * single fault on a calm network. Seeds that differ by 1,000 have the same sequence or single
  * fault. One of the two storms runs with small limits on the calls in flight, with calls that fail
  * fast, and with reserved keys. Fronts subscribe to events in the seeds that end in 500 to 999. In
- * those that end in 7,000 to 7,999, five members have zones, which change during storms and in
- * place of the single fault `membersChanged`. In those that end in 6,000 to 6,999, programs send
+ * those that end in 7,000 to 7,999, five members have hosts and zones. These change during storms
+ * and in place of the single fault `membersChanged`, and `podKilled` takes a whole host for good.
+ * In those that end in 6,000 to 6,999, programs send
  * the operations of the Redis listener. Two seeds in 20 cut the power of one, two or all members
  * (power-cuts.ts): those with the remainder 16 on a calm network, and those with 11 in a storm.
  * Fronts rest at random moments in the seeds that end in 250 to 499, or in 750 to 999.
@@ -284,8 +285,11 @@ class Run {
     const ofServer =
       server && new ServerFaults(this.#simulation, { ...cluster, server, keys }, plan);
     this.#serverFaults = ofServer;
-    const ofZones = hasZones(this.#seed) && { membersChanged: faults.zoneChanged };
-    const singles = { ...faults.single, ...ofServer?.single, ...ofZones };
+    const ofZones = hasZones(this.#seed) && {
+      membersChanged: faults.podsMoved,
+      podKilled: faults.hostDied,
+    };
+    const singles = { ...faults.single, ...ofServer?.single, ...(single && ofZones) };
     const firstMs = times.faultsMs + 500 * random.next();
     if (single !== undefined) {
       // The first primaries hand partitions back after 2 s, which would hide stale entries.
@@ -318,7 +322,7 @@ class Run {
       random.pick(stories),
       random.pick(this.#powerCuts ? own : aimed),
     ];
-    if (hasZones(this.#seed)) menu.push(faults.zoneChanged);
+    if (hasZones(this.#seed)) menu.push(faults.podsMoved, faults.hostReplaced);
     const gapMs = random.pick([800, 3_000, 12_000]);
     for (let atMs = firstMs; atMs < calmFromMs; atMs += gapMs * random.next()) {
       world.at(atMs, () => faults.aim(random.pick(menu)));

@@ -95,16 +95,16 @@ describe("pods of a SessionTier with relief", () => {
     await rig.until(() => participantsAt("carts-relief-3") === undefined, "one that keeps none");
   });
 
-  test("get the zones of the epoch, not the current zones of the pods", async () => {
+  test("get the zones and nodes of the epoch, not the current ones of the pods", async () => {
     rig.server.put(tiers, shared());
-    putSet("7 4 4 4 a,b,,a a,b,c,a");
+    putSet("7 4 4 4 a/w,/x,,a/w a/w,/x,/x,a/z");
     put(shopPod("web-0"));
     put(reliefPod("carts-relief-0", "carts", "moved"));
     await rig.lead();
     await rig.until(() => participantsAt("web-0") !== undefined, "the web pod told");
     const { owners = [], nextOwners = [] } = participantsAt("web-0") ?? {};
-    const zones = [owners, nextOwners].map((all) => all.map(({ zone }) => zone).join());
-    expect(zones).toEqual(["a,b,,a", "a,b,c,a"]);
+    const places = [owners, nextOwners].map((all) => all.map((it) => it.zone + it.host).join());
+    expect(places).toEqual(["a1,2,0,a1", "a1,2,2,a4"]);
   });
 
   test("are isolated: a relief pod is selected only by its own tier", async () => {
@@ -197,7 +197,7 @@ describe("the StatefulSet of a SessionTier with relief", () => {
     expect(changes).toEqual(['3"', '9"']);
   });
 
-  test("records the zone of a member's pod in a new epoch", async () => {
+  test("records the zones and nodes of the members' pods in a new epoch", async () => {
     const settings = { metadata: { name: "spillway-injection" }, data: injectionSettings };
     rig.server.put(settingsMap, settings);
     const four = shopTier("carts", (it) => (it.spec.relief = { expansion: { minReplicas: 4 } }));
@@ -206,12 +206,14 @@ describe("the StatefulSet of a SessionTier with relief", () => {
     const status = { phase: "Running", conditions: [{ type: "Ready", status: "True" }] };
     const members = [0, 1, 2, 3].map((at) => {
       const pod = { ...reliefPod(`carts-relief-${String(at)}`, "carts", "eu-1a"), status };
-      return put(pod);
+      const scheduled = { ...pod, spec: { nodeName: `n${String(at % 3)}` } };
+      return put(scheduled);
     });
     await rig.lead();
     const report = create(ReportSchema, { tiers: [{ resource: { uid }, syncedEpoch: 7n }] });
     for (const pod of members) rig.sidecars.reports(pod, uid, report);
-    const isWritten = () => JSON.stringify(written()).includes('"8 4 4 4 ,,, eu-1a,,,"');
+    const ring = '"8 4 4 4 ,,, eu-1a/n0,eu-1a/n1,eu-1a/n2,eu-1a/n0"';
+    const isWritten = () => JSON.stringify(written()).includes(ring);
     await rig.until(isWritten, "the next epoch");
   });
 

@@ -1,4 +1,6 @@
+import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
+import { ResourceSchema } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import {
   type Capability,
   check,
@@ -36,6 +38,20 @@ describe("a resource that is sent to a sidecar", () => {
     const read = parseResource(controlResource({ name: "a", descriptorSet }));
     const contract = { request: "echo.v1.Ask", response: "echo.v1.Answer", descriptorSet };
     expect(read).toMatchObject({ resource: { contract } });
+  });
+
+  test("has the zones and hosts of a tier's relief pods", () => {
+    const owners = [{ name: "a", zone: "north", host: 1 }, { name: "b" }];
+    const participants = { owners, hashSeed: "0".repeat(16) };
+    const tier = create(ResourceSchema, {
+      kind: "SessionTier",
+      name: "a",
+      spec: "{}",
+      participants,
+    });
+    const members = [{ nodeId: "a", zone: "north", host: 1 }, { nodeId: "b" }];
+    const epoch = { number: 0, members };
+    expect(parseResource(tier)).toHaveProperty("resource.participants.epoch", epoch);
   });
 
   test("from a newer operator is accepted, and its unknown fields are listed as ignored", () => {

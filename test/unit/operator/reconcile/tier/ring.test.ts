@@ -137,28 +137,29 @@ describe("the relief pods of a ring", () => {
   });
 });
 
-describe("the zones of relief pods", () => {
-  /** One letter for each zone, and `-` for none. */
-  const listOf = (letters: string) => [...letters].map((it) => it.replace("-", ""));
+describe("the places of relief pods", () => {
+  /** One letter for each pod's node, and `-` for an unknown one. */
+  const listOf = (letters: string) => [...letters].map((it) => (it === "-" ? "" : `/${it}`));
 
-  function zoned(letters: string, pods = letters.length): Ring {
-    const { length } = letters;
-    return { ...ringOf(length, length, pods), zones: listOf(letters), nextZones: listOf(letters) };
+  function placed(letters: string, pods = letters.length): Ring {
+    const [{ length }, places] = [letters, listOf(letters)];
+    return { ...ringOf(length, length, pods), places, nextPlaces: places };
   }
 
-  const inZones = (ring: Ring, letters: string, share = 0.5): ReliefPod[] =>
-    whole(ring, share).map((it, at) => ({ ...it, zone: listOf(letters)[at] }));
+  const onNodes = (ring: Ring, letters: string, share = 0.1): ReliefPod[] =>
+    whole(ring, share).map((it, at) => ({ ...it, nodeName: letters[at] }));
 
-  /** The zones of each further epoch, while the pods are in these zones. */
-  function epochsFrom(from: Ring, letters: string): readonly string[] {
+  /** The places of each further epoch, while the pods are on these nodes. */
+  function epochsFrom(from: Ring, letters: string, share = 0.1): readonly string[] {
     const limits = { ...bounds, minReplicas: letters.length, maxReplicas: letters.length };
-    const lettersOf = (zones: Ring["zones"], length: number) =>
-      Array.from({ length }, (_, at) => zones?.[at] || "-").join("");
+    const lettersOf = (places: Ring["places"], length: number) =>
+      Array.from({ length }, (_, at) => places?.[at]?.at(-1) ?? "-").join("");
     const epochs: string[] = [];
     for (let ring = from; epochs.length < 20; ) {
-      const next = nextRing(ring, { ...limits, reliefPods: inZones(ring, letters) });
+      const reliefPods = onNodes(ring, letters, (share * from.members) / ring.members);
+      const next = nextRing(ring, { ...limits, reliefPods });
       if (next === ring) break;
-      const text = `${lettersOf(next.zones, next.members)} ${lettersOf(next.nextZones, next.next)}`;
+      const text = `${lettersOf(next.places, next.members)} ${lettersOf(next.nextPlaces, next.next)}`;
       if (next.epoch === ring.epoch + 1) epochs.push(text);
       ring = next;
     }
@@ -166,51 +167,77 @@ describe("the zones of relief pods", () => {
   }
 
   test("cause no new epoch with three members, and are all recorded when a fourth joins", () => {
-    expect(epochsFrom(ringOf(3), "abc")).toEqual([]);
+    expect(epochsFrom(ringOf(3), "aab")).toEqual([]);
     expect(epochsFrom(ringOf(3), "abca")).toEqual(["--- abca", "abca abca"]);
   });
 
-  test("change for one member at a time, through an epoch that has both", () => {
-    const epochs = ["abca bbca", "bbca bbca", "bbca bbc-", "bbc- bbc-"];
-    expect(epochsFrom(zoned("abca"), "bbc-")).toEqual(epochs);
+  test("follow all pods that have moved in one change, through an epoch that has both", () => {
+    expect(epochsFrom(ringOf(5), "abcab")).toEqual(["----- abcab", "abcab abcab"]);
+    expect(epochsFrom(placed("ababab"), "abcabc")).toEqual(["ababab abcabc", "abcabc abcabc"]);
+  });
+
+  test("cause no new epoch while the same pods share a node, and are renamed at a join", () => {
+    expect(epochsFrom(placed("abca"), "defd")).toEqual([]);
+    expect(epochsFrom(ringOf(4), "abcd")).toEqual([]);
+    expect(epochsFrom(ringOf(4), "abcda")).toEqual(["---- abcda", "abcda abcda"]);
+  });
+
+  test("have the zone that any pod of the node has", () => {
+    const ring = ringOf(4);
+    const zones = [undefined, "north", undefined, "south"];
+    const reliefPods = onNodes(ring, "abca").map((it, at) => ({ ...it, zone: zones[at] }));
+    const { nextPlaces } = nextRing(ring, { ...bounds, minReplicas: 4, reliefPods });
+    expect(nextPlaces).toEqual(["south/a", "north/b", "/c", "south/a"]);
   });
 
   test("stay as they are while a member joins or leaves", () => {
-    expect(epochsFrom(zoned("abca"), "cbcab").slice(0, 3)).toEqual([
+    expect(epochsFrom(placed("abca"), "cbcab").slice(0, 3)).toEqual([
       "abca abcab",
       "abcab abcab",
       "abcab cbcab",
     ]);
-    expect(epochsFrom(zoned("abcab"), "cbca")[0]).toBe("abcab abca");
+    expect(epochsFrom(placed("abcab"), "cbca")[0]).toBe("abcab abca");
+  });
+
+  test("do not follow to a node whose only pod has no room for every session", () => {
+    expect(epochsFrom(placed("ababab"), "ababac", 0.41)).toEqual([]);
+    expect(epochsFrom(placed("ababab"), "ababac", 0.39)).toHaveLength(2);
+  });
+
+  test("count joining pods to other nodes until their own has room for every session", () => {
+    expect(epochsFrom(placed("ababab"), "abababc", 0.7).at(-1)).not.toContain("c");
+    const epochs = epochsFrom(placed("ababab"), "abababccc", 0.7);
+    expect(epochs.filter((it) => it.includes("c"))).toHaveLength(2);
+    expect(epochs.at(-1)).toBe("abababccc abababccc");
   });
 
   test("are rolled back when the joining pod stops", () => {
-    const ring = { ...ringOf(3, 4), nextZones: listOf("abca") };
-    const reliefPods = inZones(ring, "abca").with(3, { pod: "gone", isReady: false });
+    const ring = { ...ringOf(3, 4), nextPlaces: listOf("abca") };
+    const reliefPods = onNodes(ring, "abca").with(3, { pod: "gone", isReady: false });
     const next = nextRing(ring, { ...bounds, reliefPods });
     expect(next).toEqual({ ...ringOf(3, 3, 4), epoch: 8 });
   });
 
   test("neither begin nor finish a change while a member lacks sessions", () => {
-    for (const ring of [zoned("abca"), { ...zoned("abca"), nextZones: listOf("bbca") }]) {
-      const reliefPods = inZones(ring, "bbca").with(1, { pod: "copying", isReady: true });
+    for (const ring of [placed("abca"), { ...placed("abca"), nextPlaces: listOf("bbca") }]) {
+      const reliefPods = onNodes(ring, "bbca").with(1, { pod: "copying", isReady: true });
       expect(nextRing(ring, { ...bounds, reliefPods })).toBe(ring);
     }
   });
 
-  test("make the ring grow when the only pod of a zone is full", () => {
-    const ring = zoned("abcab");
+  test("make the ring grow when the only pod of one of three nodes is full", () => {
+    const ring = placed("abcab");
     const full = { entries: 81, capacity: 100, syncedEpoch: ring.epoch };
-    const reliefPods = inZones(ring, "abcab", 0.41).map((it) =>
-      it.zone === "c" ? { ...it, stored: full } : it,
+    const reliefPods = onNodes(ring, "abcab", 0.41).map((it) =>
+      it.nodeName === "c" ? { ...it, stored: full } : it,
     );
     expect(nextRing(ring, { ...bounds, reliefPods }).pods).toBe(6);
   });
 
-  test("keep the ring from shrinking if that would overfill the rest of a zone", () => {
+  test("keep the ring from shrinking if that would overfill the rest of a node", () => {
     const nextOf = (letters: string) => {
-      const ring = zoned(letters);
-      return nextRing(ring, { ...bounds, reliefPods: inZones(ring, letters, 0.35) }).next;
+      const ring = placed(letters);
+      return nextRing(ring, { ...bounds, reliefPods: onNodes(ring, letters, 0.35) }).next;
     };
     expect([nextOf("abcabcabc"), nextOf("abcababcc")]).toEqual([7, 9]);
   });

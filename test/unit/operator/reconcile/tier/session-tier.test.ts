@@ -164,7 +164,7 @@ describe("a tier whose pods share their sessions", () => {
     expect(verdicts(without("r-0", "r-1"))).toMatchObject({ Ready: "False/ValkeyAway" });
   });
 
-  test("is redundant only while no two relief pods share a node", () => {
+  test("of three relief pods is redundant only while no two share a node", () => {
     const on = (...machines: string[]) => {
       const reliefPods = machines.map((nodeName, at) => ({
         pod: `r-${at}`,
@@ -185,9 +185,6 @@ describe("a tier whose pods share their sessions", () => {
       Redundant: "False/TooFewMachines",
     });
     expect(messageOf(on("x", "y", "y").status, "Redundant")).toContain("x and y");
-    expect(verdicts(on("x", "y", "z", "z").status)).toMatchObject({
-      Redundant: "False/TooFewMachines",
-    });
   });
 
   test("is Degraded with one relief pod missing, and not Ready with two missing", () => {
@@ -281,11 +278,18 @@ test.each([
   expect(verdicts(status)).toMatchObject({ Ready: "True/Serving", Degraded });
 });
 
-test("the smallest zone limits a tier's capacity, and a zone change shows as Progressing", () => {
+test("the smallest zone limits a tier's capacity, and a move shows as Progressing", () => {
   const stored = { entries: 3, capacity: 30, syncedEpoch: 1 };
-  const zones = ["a", "b", "c", "a", "b"];
-  const reliefPods = zones.map((_, at) => ({ pod: `r-${at}`, isReady: true, stored }));
-  const ring = { epoch: 1, members: 5, next: 5, pods: 5, zones, nextZones: zones.with(0, "c") };
+  const places = ["a/1", "b/2", "c/3", "a/4", "b/5"];
+  const reliefPods = places.map((_, at) => ({ pod: `r-${at}`, isReady: true, stored }));
+  const ring = {
+    epoch: 1,
+    members: 5,
+    next: 5,
+    pods: 5,
+    places,
+    nextPlaces: places.with(0, "c/3"),
+  };
   const pods = [reporting("a", table)];
   const observed = { pods, contract: undefined, leaderSinceMs: startMs, reconcilePaused: false };
   const { status } = reconcileTier(storedTier(), { ...observed, reliefPods, ring }, nowMs);

@@ -33,6 +33,28 @@ test("one of the pods that share a node is moved when all have been in sync for 
   expect(spreading.choose([..."abc"], settleMs)).toMatchObject({ pod: "r-1", freeNodes: ["c"] });
 });
 
+test("a pod of the fullest node is moved to one that has two fewer, until they are even", () => {
+  const choice = (pods: string) => {
+    const size = { members: pods.length, next: pods.length, pods: pods.length };
+    return observing(podsOn(pods), { ...ring, ...size }).choose([..."abc"], settleMs);
+  };
+  expect(choice("aaabbc")).toMatchObject({ nodeName: "a", freeNodes: ["c"] });
+  expect(choice("aabbc")).toBeUndefined();
+});
+
+test.for([
+  { after: "aaabbbc", hasFailed: false },
+  { after: "aaaabbc", hasFailed: true },
+  { after: "aabbbbc", hasFailed: true },
+])("a move among the same nodes counts only if it evens them: $after", ({ after, hasFailed }) => {
+  const seven = { ...ring, members: 7, next: 7, pods: 7 };
+  const spreading = observing(podsOn("aaaabbc"), seven);
+  spreading.evicted(spreading.choose([..."abc"], settleMs) ?? expect.fail("no move"), settleMs);
+  const pods = podsOn(after).map((it) => ({ ...it, uid: "new" }));
+  spreading.observe(pods, seven, 2 * settleMs);
+  expect(spreading.failedMove !== undefined).toBe(hasFailed);
+});
+
 test.for([
   { name: "no node is free", nodes: "ab" },
   { name: "their node is cordoned", nodes: "bc" },

@@ -63,6 +63,23 @@ test("two relief pods on dead nodes need manual action, starting with powering o
   expect(degraded?.message).toMatch(/switched off: node-0, node-2.*delete pod -n shop r-0 r-2 /);
 });
 
+test.for([
+  { name: "one of three nodes", places: "aabbc", nextPlaces: "aabbc", replaced: "r-0" },
+  { name: "one of two nodes", places: "aabbb", nextPlaces: "aabbb" },
+  { name: "different nodes", places: "abbca", nextPlaces: "abbca" },
+  { name: "one node during a change", places: "aabbc", nextPlaces: "aabcc" },
+])("two dead pods are replaced only if they share no sessions: $name", (it) => {
+  const [places, nextPlaces] = [it.places, it.nextPlaces].map((all) =>
+    [...all].map((node) => `/${node}`),
+  );
+  const reliefPods = [dead, dead, {}, {}, {}].map((change, at) => {
+    return { pod: `r-${at}`, isReady: true, start: "1", stored, ...change };
+  });
+  const ring = { epoch, members: 5, next: 5, pods: 5, places, nextPlaces };
+  const observed = { namespace: "shop", reliefPods, ring, hasClaims: false };
+  expect(stuckReliefPods(observed, nowMs).replace?.pod).toBe(it.replaced);
+});
+
 test("a stuck relief pod with a volume claim needs manual action", () => {
   const { replace, degraded } = decide([{}, dead, {}], { hasClaims: true });
   expect(replace).toBeUndefined();

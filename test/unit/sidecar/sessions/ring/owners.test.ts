@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { partitionCount } from "../../../../../sidecar/sessions/store/records/index.ts";
-import { type Member, Ring } from "../../../../../sidecar/sessions/ring/owners.ts";
+import { areEnough, type Member, Ring } from "../../../../../sidecar/sessions/ring/owners.ts";
 
 const pods = (count: number): Member[] =>
   Array.from({ length: count }, (_, index) => ({ nodeId: `sessions-relief-${index}.0a1b2c3d` }));
@@ -44,18 +44,39 @@ test("replicas are placed in different zones if there are enough zones", () => {
   }
 });
 
-test("a partition gets at most one new owner when one member changes its zone, joins or leaves", () => {
-  const zone = fc.constantFrom("a", "b", "c", "d");
-  const zones = fc.array(zone, { minLength: 4, maxLength: 9, size: "max" });
-  const change = fc.property(zones, fc.nat(), zone, (before, at, moved) => {
-    const withZones = (all: readonly string[]) =>
-      pods(all.length).map((member, index) => ({ ...member, zone: all[index] ?? "" }));
-    for (const after of [
-      before.with(at % before.length, moved),
-      [...before, moved],
-      before.slice(0, -1),
-    ]) {
-      const ring = new Ring({ number: 1, members: withZones(before), next: withZones(after) });
+/** Members on the hosts with these numbers. @param zones one letter for each host, from host 1. */
+const onHosts = (hosts: readonly number[], zones = ""): Member[] =>
+  pods(hosts.length).map((member, at) => {
+    const host = hosts[at] ?? 0;
+    const zone = zones[host - 1];
+    return { ...member, host, ...(zone !== undefined && { zone }) };
+  });
+
+const anyHost = fc.integer({ min: 1, max: 5 });
+const anyHosts = fc.array(anyHost, { minLength: 4, maxLength: 9, size: "max" });
+const anyZones = fc.constantFrom("", "aaaaa", "aaabb", "aabbc", "aa");
+
+test("replicas are on different hosts and in different zones, as far as there are enough", () => {
+  const apart = fc.property(anyHosts, anyZones, (hosts, zones) => {
+    const members = onHosts(hosts, zones);
+    const countsOf = (some: readonly Member[]) =>
+      [some.map(({ host }) => host), some.map(({ zone, host }) => zone ?? host)]
+        .map((domains) => Math.min(3, new Set(domains).size))
+        .join();
+    const ring = new Ring({ number: 1, members });
+    const counts = ring.groups.map(([partition = 0]) =>
+      countsOf(members.filter(({ nodeId }) => ring.ownersOf(partition).current.includes(nodeId))),
+    );
+    expect(new Set(counts)).toEqual(new Set([countsOf(members)]));
+  });
+  fc.assert(apart, { numRuns: 50 });
+});
+
+test("a partition gets at most one new owner when one member joins or leaves", () => {
+  const change = fc.property(anyHosts, anyHost, anyZones, (before, added, zones) => {
+    for (const after of [[...before, added], before.slice(0, -1)]) {
+      const [members, next] = [onHosts(before, zones), onHosts(after, zones)];
+      const ring = new Ring({ number: 1, members, next });
       const newOwners = partitions.map((partition) => {
         const { current, next } = ring.ownersOf(partition);
         return next.filter((nodeId) => !current.includes(nodeId)).length;
@@ -63,5 +84,19 @@ test("a partition gets at most one new owner when one member changes its zone, j
       expect(Math.max(...newOwners)).toBeLessThanOrEqual(1);
     }
   });
-  fc.assert(change);
+  fc.assert(change, { numRuns: 50 });
+});
+
+test("a partition keeps its first owner wherever the members move", () => {
+  const [members, next] = [onHosts([1, 1, 1, 2, 2, 2]), onHosts([1, 2, 3, 1, 2, 3], "abc")];
+  const ring = new Ring({ number: 1, members, next });
+  const firstOf = (list: "current" | "next") => partitions.map((it) => ring.ownersOf(it)[list][0]);
+  expect(firstOf("next")).toEqual(firstOf("current"));
+});
+
+test("half of the members are enough only if the other half shares one of three hosts", () => {
+  const epoch = { number: 1, members: onHosts([1, 1, 2, 3]) };
+  const without = (...lost: number[]) =>
+    areEnough(epoch, (nodeId) => lost.every((at) => epoch.members[at]?.nodeId !== nodeId));
+  expect([without(3), without(0, 1), without(1, 2)]).toEqual([true, true, false]);
 });

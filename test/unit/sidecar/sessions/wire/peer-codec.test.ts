@@ -18,7 +18,10 @@ const is = fc.constantFrom;
 const [number, flag, key] = [fc.maxSafeNat(), fc.boolean(), text(24)];
 const partition = fc.nat({ max: 1_023 });
 const name = fc.string({ unit: "grapheme", minLength: 1 });
-const members = fc.array(record({ nodeId: name, zone: optional(name) }), { minLength: 1 });
+const members = fc.array(
+  record({ nodeId: name, zone: optional(name), host: optional(fc.integer({ min: 1, max: 15 })) }),
+  { minLength: 1 },
+);
 const view = record({
   epoch: record({ number, members, next: optional(members) }),
   generations: fc.array(fc.tuple(name, number)).map((it) => new Map(it)),
