@@ -26,6 +26,7 @@ jobs:
           - pods-queues
           - pods-session-faults
           - pods-sessions
+          - pods-three-nodes
           - python-servers
           - release
           - seeds

@@ -21,9 +21,9 @@ export const runSteps = [
 const seed = randomInt(1, 1_000_000) * 1_000;
 
 const files = (folder: string) => [`npm run test:nightly -- test/nightly/${folder}/`];
-const pods = (folder: string) => [
+const pods = (folder: string, variables = "") => [
   getKubernetes,
-  `npm run test:pods -- test/pods/${folder}/ test/pods/audit`,
+  `${variables}npm run test:pods -- test/pods/${folder}/ test/pods/audit`,
 ];
 const simulate = (name: string, seeds: number) =>
   `npm run sim -- ${name} --seed ${seed} --seeds ${seeds}`;
@@ -70,4 +70,5 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   "pods-queues": pods("queues"),
   "pods-sessions": pods("sessions"),
   "pods-session-faults": pods("session-faults"),
+  "pods-three-nodes": pods("three-nodes", "NODES=3 "),
 };

@@ -18,7 +18,8 @@ import type { Rig } from "./rig.ts";
 import { runProgram } from "./run-program.ts";
 
 const folder = process.env["KC"] ?? "/tmp/kcluster";
-const nodes = 2;
+/** Of a cluster that is brought up. Only `three-nodes/` needs more than two. */
+const nodesToStart = process.env["NODES"] ?? "2";
 /** Process id of the test run that brought the cluster up. */
 const ownerFile = join(folder, "owner");
 
@@ -70,8 +71,8 @@ export class NamespaceRig implements Rig {
     writeFileSync(ownerFile, String(process.pid));
     const rig = new NamespaceRig();
     const audit = [`--audit-policy-file=${auditPolicyFile}`, `--audit-log-path=${rig.auditFile}`];
-    const env = { NODES: String(nodes), APISERVER_ARGS: audit.join(" ") };
-    tell("bringing a cluster of two nodes up");
+    const env = { NODES: nodesToStart, APISERVER_ARGS: audit.join(" ") };
+    tell(`bringing a cluster of ${nodesToStart} nodes up`);
     runProgram(join(clusterScripts, "up.sh"), [join(clusterCache, "images/coredns.tar")], {
       timeoutMs: 300_000,
       env,
@@ -96,7 +97,7 @@ export class NamespaceRig implements Rig {
   }
 
   tagImage(name: string, second: string): void {
-    for (let index = 1; index <= nodes; index += 1) {
+    for (let index = 1; index <= nodeCount(); index += 1) {
       this.#containerd(`node${String(index)}`, ["images", "tag", "--force", name, second]);
     }
   }
@@ -105,7 +106,7 @@ export class NamespaceRig implements Rig {
     const items = Array.from({ length: count }, (_, index) => {
       const path = join(folder, "disks", randomUUID());
       mkdirSync(path, { recursive: true });
-      return diskAt(path, `node${String((index % nodes) + 1)}`);
+      return diskAt(path, `node${String((index % nodeCount()) + 1)}`);
     });
     const list = { apiVersion: "v1", kind: "List", items: [diskClass, ...items] };
     const env = { KUBECONFIG: this.kubeconfig };
@@ -219,6 +220,10 @@ function removeLeftOver(tell: (line: string) => void): void {
   }
   tell("ending a cluster that a test run left behind");
   runProgram(join(clusterScripts, "down.sh"), [], { timeoutMs: 60_000 });
+}
+
+function nodeCount(): number {
+  return readdirSync(join(folder, "pids")).filter((name) => name.startsWith("node")).length;
 }
 
 /** Whether the process whose id is in this file is running. */

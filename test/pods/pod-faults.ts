@@ -2,7 +2,7 @@
 import { onTestFinished } from "vitest";
 import { sidecarName } from "../../operator/injection/index.ts";
 import type { PodName } from "./inside-pod.ts";
-import { kubectl, openedRig } from "./pod-cluster.ts";
+import { kubectl, kubectlAside, openedRig } from "./pod-cluster.ts";
 import { containerOf, readPod } from "./pod-object.ts";
 
 /** Deletes a pod without a grace period. */
@@ -59,5 +59,24 @@ export function blockPeerPort(...pods: readonly PodName[]): () => void {
   for (const { node, rule } of rules) openedRig().iptables(node, ["--insert", ...rule]);
   return () => {
     for (const { node, rule } of rules.splice(0)) openedRig().iptables(node, ["--delete", ...rule]);
+  };
+}
+
+/** The cluster may have a single DNS server, and new sidecars need it to find the operator. */
+export function moveDnsTo(node: string): void {
+  const spec = { nodeSelector: { "kubernetes.io/hostname": node } };
+  const dns = ["-n", "kube-system", "deployment/coredns"];
+  kubectl(["patch", ...dns, "-p", JSON.stringify({ spec: { template: { spec } } })]);
+  kubectl(["rollout", "status", ...dns]);
+}
+
+/** Cuts a node off. @returns what joins it again, once, and waits until it is ready. */
+export function cutNode(node: string): () => Promise<void> {
+  const rig = openedRig();
+  const cut = [node];
+  rig.cutNode(node);
+  return async () => {
+    for (const it of cut.splice(0)) rig.joinNode(it);
+    await kubectlAside(["wait", "node", node, "--for=condition=Ready", "--timeout=100s"]);
   };
 }

@@ -1,7 +1,7 @@
 /** All producers are on one node, and are evicted or die with it. A slow worker is on another. */
 import { beforeAll, describe, expect, type TestContext, test } from "vitest";
 import { kubectl, openedRig } from "../pod-cluster.ts";
-import { signalSidecar } from "../pod-faults.ts";
+import { moveDnsTo, signalSidecar } from "../pod-faults.ts";
 import { Day } from "./day.ts";
 import { farNode, installOnControlNode, producers, workers } from "./workloads.ts";
 
@@ -69,14 +69,6 @@ function preferring(node: string): object {
     affinity: { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: preferred } },
     tolerations: [{ ...taint, tolerationSeconds: 0 }],
   };
-}
-
-/** The cluster may have a single DNS server, and new sidecars need it to find the operator. */
-function moveDnsTo(node: string): void {
-  const spec = { nodeSelector: { "kubernetes.io/hostname": node } };
-  const dns = ["-n", "kube-system", "deployment/coredns"];
-  kubectl(["patch", ...dns, "-p", JSON.stringify({ spec: { template: { spec } } })]);
-  kubectl(["rollout", "status", ...dns]);
 }
 
 test("if the node of both producers dies, the queue goes on with all items", async (context) => {

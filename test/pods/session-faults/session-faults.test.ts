@@ -11,7 +11,7 @@ import { eventually } from "../../support/eventually.ts";
 import { campaign } from "../fault-table.ts";
 import { installChart, optedInNamespace } from "../installed.ts";
 import { kubectl, kubectlAside, openedRig, readAside } from "../pod-cluster.ts";
-import { cutOff, killPod, signalSidecar } from "../pod-faults.ts";
+import { cutNode, cutOff, killPod, signalSidecar } from "../pod-faults.ts";
 import { type PodObject, readPod } from "../pod-object.ts";
 import { apply, applyPrograms } from "../program-pods.ts";
 import type { Tally } from "../programs/sessions.ts";
@@ -181,17 +181,6 @@ test("a user who reaches a different pod each time stays signed in, with few tou
   expect(touches.length).toBeGreaterThan(5);
   expect(touches.length).toBeLessThanOrEqual(spanMs / (idleMs / 10));
 });
-
-/** Cuts a node off. @returns what joins it again, once, and waits until it is ready. */
-function cutNode(node: string): () => Promise<void> {
-  const rig = openedRig();
-  const cut = [node];
-  rig.cutNode(node);
-  return async () => {
-    for (const it of cut.splice(0)) rig.joinNode(it);
-    await kubectlAside(["wait", "node", node, "--for=condition=Ready", "--timeout=100s"]);
-  };
-}
 
 /** Writes sessions at one pod. A write that was tried again may find itself. */
 async function writeAll(tier: SharedTier, range: { readonly from?: number; readonly to: number }) {
