@@ -59,3 +59,17 @@ test("after a sign-out everywhere, only a regenerated session takes its user bac
   await get("/sign-in");
   expect(await get("/me")).toBe("ann");
 });
+
+test("a slow request cannot lift the bar of a revocation by regenerating its session", async () => {
+  const get: (path: string) => Promise<unknown> = await signedIn((signOutEverywhere) => ({
+    "/sign-out": ({ data }) => void delete data.user,
+    "/rotate": async (session) => {
+      await get("/sign-out");
+      await signOutEverywhere();
+      await session.renew();
+      session.data.user = "ann";
+    },
+  }));
+  await expect(get("/rotate")).rejects.toThrow("ENOENT");
+  expect(await get("/me")).toBe(null);
+});

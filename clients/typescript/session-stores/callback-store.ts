@@ -39,6 +39,8 @@ export interface Generation {
   readonly matches: (stored: object) => boolean;
   /** Whether this save begins the next generation. */
   readonly isEnding: boolean;
+  /** The session that the request had before. */
+  readonly predecessor: unknown;
 }
 
 interface Write {
@@ -109,6 +111,21 @@ export class CallbackStore<Data extends SessionData> {
     );
   }
 
+  /**
+   * Deletes a session that a request replaces by one with a new id. Fails with `ENOENT` if it has
+   * lost a tag since the request read it, because the request may carry its user over.
+   */
+  retire(id: string, session: Data, callback: Done): void {
+    const origin = originOf(session, id);
+    const retired = origin.runInOrder(async () => {
+      const read = this.#tagsIn(origin.value, session);
+      const entry = read.length === 0 ? undefined : await this.#sessions.getEntry(id);
+      const existed = await this.#sessions.delete(id);
+      if (this.#lacksAny(read, existed ? entry?.value : undefined, session)) throw ended();
+    });
+    callBack(retired, callback);
+  }
+
   /** Writes like `set`, but fails with `ENOENT` unless the stored session is of the generation. */
   protected setIn(generation: Generation, id: string, session: Data, callback: Done): void {
     callBack(this.#save(id, session, generation), callback);
@@ -133,7 +150,7 @@ export class CallbackStore<Data extends SessionData> {
   }
 
   async #save(id: string, session: Data, generation?: Generation): Promise<void> {
-    const origin = originOf(session, id);
+    const origin = originOf(session, id, generation?.predecessor);
     // Serialize it now, because the request may continue to change it.
     const value = JSON.stringify(session);
     const snapshot = snapshotSession(session);
@@ -158,11 +175,11 @@ export class CallbackStore<Data extends SessionData> {
     });
   }
 
-  /** A regenerated session has not been read, so its write is conditional on this read. */
+  /** If the request has not read the session, its write is conditional on this read. */
   async #enter(generation: Generation, origin: Origin): Promise<void> {
     const entry = await this.#sessions.getEntry(origin.id);
     if (entry === undefined || !isOf(generation, entry.value)) throw ended();
-    if (generation.isEnding || origin.version === undefined) origin.version = entry.version;
+    origin.version ??= entry.version;
   }
 
   async #write(origin: Origin, session: Data, write: Write): Promise<void> {
@@ -185,16 +202,12 @@ export class CallbackStore<Data extends SessionData> {
   /**
    * Replaces a session that another request has saved, unless that took away a tag that this one
    * has read and still has. A revocation of that tag could not have found the session since.
+   * A regeneration needs every tag that it has read: the program may add the user again afterwards.
    */
   async #writeUnlessSignedOut(origin: Origin, session: Data, write: Write): Promise<void> {
     const { value, options, generation } = write;
-    const tagsIn = (json: Buffer | string | undefined): readonly string[] | undefined => {
-      const data = json === undefined ? undefined : parseSession<Data>(Buffer.from(json));
-      // `tagsOf` may call methods of the framework's session.
-      if (data !== undefined) Reflect.setPrototypeOf(data, Reflect.getPrototypeOf(session));
-      return data && this.#options.tagsOf?.(data);
-    };
-    const carried = tagsIn(origin.value)?.filter((tag) => options.tags?.includes(tag)) ?? [];
+    const read = this.#tagsIn(origin.value, session);
+    const carried = options.renew ? read : read.filter((tag) => options.tags?.includes(tag));
     const { id } = origin;
     let tried = origin.version;
     // A write without a condition could replace the next generation.
@@ -204,8 +217,10 @@ export class CallbackStore<Data extends SessionData> {
       // If the version that was refused is still there, a revocation has barred one of the tags.
       const isBarred = isDeepStrictEqual(entry?.version, tried);
       if (generation !== undefined && (isBarred || !isOf(generation, entry?.value))) throw ended();
-      const tags = tagsIn(entry?.value);
-      if (entry === undefined || carried.some((tag) => tags?.includes(tag) !== true)) return;
+      if (entry === undefined || this.#lacksAny(carried, entry.value, session)) {
+        if (options.renew) throw ended();
+        return;
+      }
       if (attempt === maxAttempts) break;
       tried = entry.version;
       const written = await this.#sessions.compareAndSet(id, tried, value, options);
@@ -215,6 +230,19 @@ export class CallbackStore<Data extends SessionData> {
     }
     if (generation !== undefined) throw conflict();
     await this.#sessions.replace(id, value, options);
+  }
+
+  /** @param session lends its prototype, because `tagsOf` may call methods of the framework. */
+  #tagsIn(json: Buffer | string | undefined, session: Data): readonly string[] {
+    const data = json === undefined ? undefined : parseSession<Data>(Buffer.from(json));
+    if (data === undefined) return [];
+    Reflect.setPrototypeOf(data, Reflect.getPrototypeOf(session));
+    return this.#options.tagsOf?.(data) ?? [];
+  }
+
+  #lacksAny(tags: readonly string[], json: Buffer | undefined, session: Data): boolean {
+    const stored = this.#tagsIn(json, session);
+    return tags.some((tag) => !stored.includes(tag));
   }
 
   async #touch(id: string, session: Data): Promise<void> {
@@ -265,7 +293,8 @@ function isOf(generation: Generation, json: Buffer | undefined): boolean {
 
 /** @fastify/session demands this code. It then clears the cookie. */
 function ended(): Error {
-  const message = "sessions: the session has ended, or another request has regenerated it";
+  const message =
+    "sessions: the session has ended, or another request has signed it out or regenerated it";
   return Object.assign(new Error(message), { code: "ENOENT" });
 }
 

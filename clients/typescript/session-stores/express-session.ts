@@ -39,14 +39,22 @@ export class SpillwayStore extends Store {
   /**
    * Replaces the session of a request with a new one. An old session that was never written is not
    * destroyed, because that would need the gateway, which may be unavailable.
+   *
+   * If the session has ended or lost a tag since the request read it with tags, the callback gets
+   * an error with the code `ENOENT`. The request then keeps the old session, which cannot be saved.
    */
   override regenerate(request: Request, callback: (error?: unknown) => unknown): void {
-    if (!this.#unsaved.has(request.session)) {
-      super.regenerate(request, callback);
-      return;
-    }
-    this.generate(request);
-    process.nextTick(callback);
+    const { session, sessionID: id } = request;
+    const proceed: Done = (error) => {
+      if (Reflect.get(Object(error), "code") !== "ENOENT") this.generate(request);
+      callback(error);
+    };
+    if (this.#unsaved.has(session)) {
+      this.generate(request);
+      process.nextTick(callback);
+    } else if (typeof session === "object" && session !== null) {
+      this.#store.retire(id, session, proceed);
+    } else this.destroy(id, proceed);
   }
 
   override get(id: string, callback: (error: unknown, session?: SessionData | null) => void): void {

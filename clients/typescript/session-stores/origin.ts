@@ -59,13 +59,19 @@ export function markAsRead(session: object, id: string): Origin {
 /**
  * Returns the origin of a session, attaching a new one if necessary. An origin that was copied from
  * a session with another id, as programs do at sign-in, is ignored.
+ * @param predecessor The session that this one replaces under the same id. It passes on its origin.
  */
-export function originOf(session: object, id: string): Origin {
-  const found: unknown = Reflect.get(session, originKey);
-  if (found instanceof Origin && found.id === id) return found;
-  const origin = new Origin(id);
+export function originOf(session: object, id: string, predecessor?: unknown): Origin {
+  const found = findOrigin(session, id);
+  if (found !== undefined) return found;
+  const origin = findOrigin(predecessor, id) ?? new Origin(id);
   // A program that copies all properties of an earlier session must not replace it.
   const property = { configurable: true, enumerable: true, get: () => origin, set() {} };
   Reflect.defineProperty(session, originKey, property);
   return origin;
+}
+
+function findOrigin(session: unknown, id: string): Origin | undefined {
+  const found: unknown = Reflect.get(Object(session), originKey);
+  return found instanceof Origin && found.id === id ? found : undefined;
 }

@@ -24,7 +24,7 @@ export interface SetOptions {
   /**
    * The session starts afresh under its id, as at a sign-in: `maxAgeMs` starts again, and the tags
    * that it has had are forgotten. A new id is safer, because here only your `compareAndSet` stops
-   * a late save of the earlier value.
+   * a late save of the earlier value. Renew by `compareAndSet` too, or you may undo a revocation.
    * @default false
    */
   readonly renew?: boolean;

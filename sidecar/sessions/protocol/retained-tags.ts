@@ -12,7 +12,8 @@
  *
  * **Renewal.** @fastify/session keeps a key at sign-in, and a barred tag would lock its user out.
  * So a write with `renew` drops what the key retains, though it cannot have a barred tag itself.
- * That is safe because the store refuses every later save of a request that began before it.
+ * That is safe because the SDK's store refuses every later save of a request that began before it,
+ * and the renewal itself if the key has lost a tag since its request read it.
  *
  * **The limit.** No tag makes room for a newer one, and one that comes back keeps its place. So a
  * thief who signs in with many accounts cannot push out the victim's, which was there first.
