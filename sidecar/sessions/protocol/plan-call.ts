@@ -49,14 +49,20 @@ export function planCall(call: KeyCall, term: number, context: RecordContext): P
   }
   const isSameVersion = found !== undefined && compareStamps(found.version, record.version) === 0;
   const earlierTags = [...(found?.tags ?? []), ...((isCommitted ? [] : found?.formerTags) ?? [])];
-  const formerTags = [...new Set(earlierTags)].filter(
-    (tag) =>
-      record.tags?.includes(tag) !== true && findRetained(record, tag, context.nowMs) === undefined,
-  );
-  if (found !== undefined && formerTags.length > maxFormerTags) {
+  const isUnlisted = (tag: string): boolean =>
+    record.tags?.includes(tag) !== true && findRetained(record, tag, context.nowMs) === undefined;
+  const lostTags = [...new Set(earlierTags)].filter(isUnlisted);
+  if (found !== undefined && lostTags.length > maxFormerTags) {
     // Once `found` is committed, its former tags are gone for good. The front sends the call again.
     return { result: { type: "moved" }, record: { ...found, term }, changes: "none" };
   }
+  // A renewal drops the retained tags, and it may fail too. They get the room that is left.
+  const dropped = found?.retainedTags
+    ?.filter(({ tag, untilMs }) => untilMs > context.nowMs && isUnlisted(tag))
+    .map(({ tag }) => tag);
+  const formerTags = dropped
+    ? [...new Set([...lostTags, ...dropped])].slice(0, maxFormerTags)
+    : lostTags;
   const formerExpiryMs = found && latestExpiryMs(found);
   return {
     result,

@@ -14,7 +14,9 @@ function plan(call: KeyCall, found?: SessionRecord, { term = 1, nowMs = 0 } = {}
   return planCall(call, term, { found, nowMs, lifetime });
 }
 
-function write(options: { readonly tags?: string[]; readonly ttlMs?: number } = {}): KeyCall {
+function write(
+  options: { readonly tags?: string[]; readonly ttlMs?: number; readonly renew?: boolean } = {},
+): KeyCall {
   return { type: "write", key, session: { value: Uint8Array.of(1), ...options } };
 }
 
@@ -61,6 +63,13 @@ test("a tag that a write removes is listed until a later write shows that it was
   expect(untagged?.formerTags).toEqual(["ann"]);
   expect(plan(write(), untagged, { term: 2 }).record?.formerTags).toEqual(["ann"]);
   expect(plan(write(), untagged).record?.formerTags).toEqual([]);
+});
+
+test("a retained tag is still listed while the renewal that drops it may fail", () => {
+  const renew = write({ tags: [], renew: true });
+  const signedOut = plan(write({ tags: [] }), session).record;
+  expect(plan(renew, signedOut).record?.formerTags).toEqual(["ann"]);
+  expect(plan(renew, crowded).record?.formerTags).toHaveLength(maxFormerTags);
 });
 
 test("revoking a tag spares a session that no longer has it", () => {
