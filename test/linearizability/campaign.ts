@@ -97,8 +97,9 @@ function countsOf(recordings: readonly Recording[]) {
   );
   return {
     calls: all.length,
-    writes: ended.filter(({ kind }) => kind !== "get").length - lost.length,
+    writes: ended.filter(({ kind }) => /put|cas|delete/.test(kind)).length - lost.length,
     "lost races": lost.length,
+    renewals: ended.filter((it) => it.kind === "save" && it.renews && it.succeeded).length,
     "unknown outcomes": all.length - ended.length,
     "cache hits": all.filter(({ hitAt }) => hitAt !== undefined).length,
     "calls during faults": duringFaults.length,

@@ -12,7 +12,7 @@ import type { Operation } from "./history.ts";
 
 interface State {
   readonly value: string | null;
-  readonly isTagged: boolean;
+  readonly tag: "none" | "current" | "retained" | "barred" | "revoked";
   /** It expires between these times. When exactly depends on when its last call took effect. */
   readonly aliveUntilMs: number;
   readonly goneAfterMs: number;
@@ -30,7 +30,7 @@ interface Pending {
   readonly bit: bigint;
 }
 
-const none: State = { value: null, isTagged: false, aliveUntilMs: Infinity, goneAfterMs: Infinity };
+const none: State = { value: null, tag: "none", aliveUntilMs: Infinity, goneAfterMs: Infinity };
 
 /** A touch may be skipped if it adds less than a tenth, or takes away less than a second. */
 const touch = { leastShare: 0.9, extraMs: 1_000 } as const;
@@ -104,8 +104,7 @@ function successors(
       all.push(...states.map((next) => ({ state: next, running: running | bit, unknown })));
     } else if (!unknownKinds.has(operation.kind)) {
       // Unknown calls without arguments are interchangeable.
-      if (operation.kind === "delete" || operation.kind === "revoke")
-        unknownKinds.add(operation.kind);
+      if (["delete", "revoke", "bar"].includes(operation.kind)) unknownKinds.add(operation.kind);
       all.push(...states.map((next) => ({ state: next, running, unknown: unknown | bit })));
     }
   }
@@ -122,8 +121,8 @@ class Frontier {
 
   /** @returns false if it adds nothing. */
   add(added: Configuration): boolean {
-    const { value, aliveUntilMs, goneAfterMs } = added.state;
-    const point = `${value} ${aliveUntilMs} ${goneAfterMs} ${added.running}`;
+    const { value, tag, aliveUntilMs, goneAfterMs } = added.state;
+    const point = `${value} ${tag} ${aliveUntilMs} ${goneAfterMs} ${added.running}`;
     const known = this.#byPoint.get(point) ?? [];
     if (known.some(({ unknown }) => (unknown & ~added.unknown) === 0n)) return false;
     const kept = known.filter(({ unknown }) => (added.unknown & ~unknown) !== 0n);
@@ -154,7 +153,8 @@ function apply(state: State, operation: Operation): State | undefined {
       return state.value === operation.value ? state : undefined;
     case "put": {
       const { value, ttlMs = Infinity, isTagged = false } = operation;
-      return { value, isTagged, aliveUntilMs: startMs + ttlMs, goneAfterMs: endMs + ttlMs };
+      const tag = isTagged ? "current" : "none";
+      return { value, tag, aliveUntilMs: startMs + ttlMs, goneAfterMs: endMs + ttlMs };
     }
     case "cas": {
       const matches = state.value === operation.expected;
@@ -164,7 +164,18 @@ function apply(state: State, operation: Operation): State | undefined {
     case "delete":
       return none;
     case "revoke":
-      return state.isTagged ? none : state;
+      return state.tag === "current" ? none : state;
+    case "save": {
+      const { value, isTagged, renews } = operation;
+      const isRefused = state.tag === "revoked" || (isTagged && state.tag === "barred");
+      if (isRefused === (isUnknown || operation.succeeded)) return undefined;
+      const kept = state.tag === "current" ? "retained" : state.tag;
+      const tag = isTagged ? "current" : renews ? "none" : kept;
+      return isRefused ? state : { ...none, value, tag };
+    }
+    case "bar":
+      if (state.tag === "current") return { ...none, tag: "revoked" };
+      return state.tag === "retained" ? { ...state, tag: "barred" } : state;
     case "touch": {
       const exists = state.value !== null;
       if (exists !== (isUnknown || operation.succeeded)) return undefined;

@@ -20,7 +20,20 @@ export type Action =
   | { readonly kind: "delete" }
   | { readonly kind: "touch"; readonly ttlMs: number; readonly succeeded: boolean }
   /** Deletes the session if it is tagged. */
-  | { readonly kind: "revoke" };
+  | { readonly kind: "revoke" }
+  /**
+   * A write that fails if the key is revoked, or if it has a tag that is barred. A key that gets
+   * these has no other writes. sidecar/sessions/protocol/retained-tags.ts explains the rules.
+   */
+  | {
+      readonly kind: "save";
+      readonly value: string;
+      readonly isTagged: boolean;
+      readonly renews: boolean;
+      readonly succeeded: boolean;
+    }
+  /** Revokes the key if it has the tag, and bars the tag if the key retains it. */
+  | { readonly kind: "bar" };
 
 /** A call. One that surely had no effect and no result is left out of the history. */
 export type Operation = Action & {

@@ -12,22 +12,30 @@ test("Porcupine rejects the history of sessions without primaries", async () => 
 });
 
 test("Porcupine accepts the histories of the simulation", async () => {
-  const histories = [1, 2, 3, 5, 6, 7].map((seed) => runSessionsSimulation(seed).facts.registers);
+  const histories = [1, 2, 3, 5, 6, 7, 201, 202, 203].map(
+    (seed) => runSessionsSimulation(seed).facts.registers,
+  );
   expect(histories.flat().length).toBeGreaterThan(3_000);
   expect(await checkWithPorcupine(histories)).toEqual(histories.map(() => "Ok"));
 });
 
-test("the simulation's checker agrees with Porcupine on 3,000 random histories", async () => {
-  const random = new SeededRandom(1);
-  const histories = Array.from({ length: 3_000 }, () => randomHistory(random));
-  const results = await checkWithPorcupine(histories);
-  expect(histories.map((it) => (findViolation(it) === undefined ? "Ok" : "Illegal"))).toEqual(
-    results,
-  );
-  for (const result of ["Ok", "Illegal"]) {
-    expect(results.filter((it) => it === result).length).toBeGreaterThan(500);
-  }
-});
+test.for([
+  { of: "registers", make: randomHistory },
+  { of: "renewals", make: randomRenewals },
+])(
+  "the simulation's checker agrees with Porcupine on 3,000 random histories of $of",
+  async ({ make }) => {
+    const random = new SeededRandom(1);
+    const histories = Array.from({ length: 3_000 }, () => make(random));
+    const results = await checkWithPorcupine(histories);
+    expect(histories.map((it) => (findViolation(it) === undefined ? "Ok" : "Illegal"))).toEqual(
+      results,
+    );
+    for (const result of ["Ok", "Illegal"]) {
+      expect(results.filter((it) => it === result).length).toBeGreaterThan(500);
+    }
+  },
+);
 
 /** The history of a register in which some calls see an older state. */
 function randomHistory(random: SeededRandom): Operation[] {
@@ -48,6 +56,21 @@ function randomHistory(random: SeededRandom): Operation[] {
       states.push(action.kind === "delete" ? null : value);
     const startMs = 10 * index - random.integer(0, 20);
     const endMs = isUnknown ? null : 10 * index + random.integer(0, 20);
+    return { ...action, key: "k", client: String(index), startMs, endMs };
+  });
+}
+
+/** Overlapping saves and revocations, whose results are guessed. */
+function randomRenewals(random: SeededRandom): Operation[] {
+  return Array.from({ length: 8 }, (_, index) => {
+    const [isTagged, renews] = [random.chance(0.4), random.chance(0.3)];
+    const succeeded = index < 4 || random.chance(0.7);
+    const save = { kind: "save", value: `v${index}`, isTagged, renews, succeeded } as const;
+    const read = { kind: "get", value: `v${index - 1}` } as const;
+    const action = random.pick<Action>([save, save, save, save, read, { kind: "bar" }]);
+    const startMs = 10 * index - random.integer(0, 10);
+    const isUnknown = action.kind !== "get" && random.chance(0.15);
+    const endMs = isUnknown ? null : 10 * index + random.integer(0, 10);
     return { ...action, key: "k", client: String(index), startMs, endMs };
   });
 }

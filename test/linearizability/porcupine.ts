@@ -7,7 +7,7 @@ import type { Operation } from "./history.ts";
 /** `Unknown`: the search took more than a minute. */
 export type CheckResult = "Ok" | "Illegal" | "Unknown";
 
-/** @param histories without expiry and tags. @returns one result for each. */
+/** @param histories without expiry and `revoke`. @returns one result for each. */
 export async function checkWithPorcupine(
   histories: readonly (readonly Operation[])[],
 ): Promise<CheckResult[]> {

@@ -31,6 +31,8 @@ export interface Workload {
 const beatMs = 25;
 /** On every so many beats, the programs try a compare-and-set of the same key. */
 const raceEvery = 8;
+/** On every so many beats, they save, renew or revoke a key that they leave after some calls. */
+const renewals = { everyBeats: 4, beatsOfKey: 32 } as const;
 /** Each write whose outcome is unknown can double the search of the checker. */
 const maxCallsOfKey = 2;
 const noEffect = unavailable.refusal.detail;
@@ -91,8 +93,15 @@ class Recorder {
     this.#getCached(own, random.pick(keys));
     const isRace = beat % raceEvery === 0;
     const key = isRace ? (keys[(beat / raceEvery) % keys.length] ?? "") : random.pick(keys);
+    this.#start(key, () => this.#call(key, isRace));
+    if (beat % renewals.everyBeats !== 1) return;
+    const renewed = `${keys[0] ?? ""}-${Math.floor(beat / renewals.beatsOfKey)}`;
+    this.#start(renewed, () => this.#saveOrBar(renewed));
+  }
+
+  #start(key: string, begin: () => Promise<unknown>): void {
     if ([...this.#running.values()].filter((it) => it === key).length >= maxCallsOfKey) return;
-    const call = this.#call(key, isRace);
+    const call = begin();
     this.#running.set(call, key);
     void call.then(() => this.#running.delete(call));
   }
@@ -105,6 +114,24 @@ class Recorder {
     if (roll < 0.94) return this.#put(key);
     if (roll < 0.98) return this.#readAndSwap(key);
     return this.#write(key, { kind: "delete" }, () => own.delete(key).then(() => ({})));
+  }
+
+  /** The key is its own tag. */
+  #saveOrBar(key: string): Promise<unknown> {
+    const random = this.#random;
+    if (random.chance(0.2)) {
+      return this.#write(key, { kind: "bar" }, () => own.revoke({ tag: key }).then(() => ({})));
+    }
+    const [value, isTagged, renews] = [this.#nextValue(), random.chance(0.3), random.chance(0.25)];
+    return this.#write(key, { kind: "save", value, isTagged, renews, succeeded: false }, () =>
+      own.set(key, value, { tags: isTagged ? [key] : [], renew: renews }).then(
+        () => ({ succeeded: true }),
+        (error: unknown) => {
+          if (error instanceof SdkError && error.code === "ID_REVOKED") return {};
+          throw error;
+        },
+      ),
+    );
   }
 
   #getCached(front: SessionCacheManager, key: string): boolean {

@@ -50,6 +50,14 @@ test("the operations of the Redis listener are linearizable", () => {
   expect(runs.reduce((sum, { facts }) => sum + facts.unknown, 0)).toBeGreaterThan(0);
 });
 
+test("renewals and the bars of revocations are linearizable", () => {
+  const runs = [201, 202, 203].map(runSessionsSimulation);
+  expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
+  const saves = runs.flatMap(({ facts }) => facts.registers).filter((it) => it.kind === "save");
+  expect(saves.filter((it) => it.renews && it.succeeded).length).toBeGreaterThan(20);
+  expect(saves.filter((it) => it.endMs !== null && !it.succeeded).length).toBeGreaterThan(20);
+});
+
 test("a power cut loses only the last writes, only with two owners, and is reported then", () => {
   const runs = [11, 16, 36, 116, 2_236].map(runSessionsSimulation);
   expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);

@@ -21,32 +21,73 @@ type operation struct {
 	Value     string
 	Expected  string
 	Succeeded bool
+	IsTagged  bool
+	Renews    bool
 	TtlMs     float64
 	StartMs   float64
 	EndMs     *float64
 }
 
-// A register with compare-and-set for each key.
+// What a key knows of its one tag.
+const (
+	untagged = iota
+	current
+	retained
+	barred
+	revoked
+)
+
+type session struct {
+	value string
+	tag   int
+}
+
+// A register with compare-and-set for each key, and the rules of a tag that is revoked.
 var model = porcupine.Model{
 	Partition: byKey,
-	Init:      func() any { return "" },
-	Step: func(state, input, _ any) (bool, any) {
-		call := input.(operation)
+	Init:      func() any { return session{} },
+	Step: func(before, input, _ any) (bool, any) {
+		state, call := before.(session), input.(operation)
+		succeeds := true
 		switch call.Kind {
 		case "get":
-			return state == call.Value, state
+			return state.value == call.Value, state
 		case "put":
-			return true, call.Value
+			return true, session{value: call.Value}
 		case "delete":
-			return true, ""
-		default:
-			matches := state == call.Expected
-			if matches {
-				state = call.Value
+			return true, session{}
+		case "bar":
+			if state.tag == current {
+				state = session{tag: revoked}
+			} else if state.tag == retained {
+				state.tag = barred
 			}
-			return call.EndMs == nil || matches == call.Succeeded, state
+			return true, state
+		case "save":
+			succeeds = state.tag != revoked && !(call.IsTagged && state.tag == barred)
+			if succeeds {
+				state = session{call.Value, tagAfterSave(state.tag, call)}
+			}
+		case "cas":
+			succeeds = state.value == call.Expected
+			if succeeds {
+				state.value = call.Value
+			}
 		}
+		return call.EndMs == nil || succeeds == call.Succeeded, state
 	},
+}
+
+func tagAfterSave(tag int, call operation) int {
+	switch {
+	case call.IsTagged:
+		return current
+	case call.Renews:
+		return untagged
+	case tag == current:
+		return retained
+	}
+	return tag
 }
 
 func byKey(history []porcupine.Operation) (parts [][]porcupine.Operation) {
@@ -62,7 +103,7 @@ func byKey(history []porcupine.Operation) (parts [][]porcupine.Operation) {
 }
 
 func main() {
-	modeled := map[string]bool{"get": true, "put": true, "delete": true, "cas": true}
+	modeled := map[string]bool{"get": true, "put": true, "delete": true, "cas": true, "save": true, "bar": true}
 	for input := json.NewDecoder(os.Stdin); input.More(); {
 		var calls []operation
 		if err := input.Decode(&calls); err != nil {
@@ -71,7 +112,7 @@ func main() {
 		var history []porcupine.Operation
 		for _, call := range calls {
 			if !modeled[call.Kind] || call.TtlMs != 0 {
-				log.Fatalf("the model has no expiry and no tags: %+v", call)
+				log.Fatalf("the model has no expiry, and no tags on deleted keys: %+v", call)
 			}
 			// A call with an unknown outcome that never took effect fits in after all others.
 			endNs := int64(math.MaxInt64)

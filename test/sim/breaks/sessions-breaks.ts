@@ -367,6 +367,22 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     firstSeed: 835,
   },
   {
+    name: "renewal-keeps-the-bar",
+    checker: "linearizable",
+    file: `${engine}next-record.ts`,
+    from: "renew ? undefined :",
+    to: "false ? undefined :",
+    firstSeed: 201,
+  },
+  {
+    name: "renewal-passes-the-bar",
+    checker: "linearizable",
+    file: `${engine}next-record.ts`,
+    from: "if (hasBarredTag ||",
+    to: "if ((hasBarredTag && !write.renew) ||",
+    firstSeed: 201,
+  },
+  {
     name: "reservation-not-checked",
     checker: "reservation",
     file: `${engine}plan-call.ts`,

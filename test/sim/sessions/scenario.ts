@@ -12,12 +12,13 @@
  * In those that end in 6,000 to 6,999, programs send
  * the operations of the Redis listener. Two seeds in 20 cut the power of one, two or all members
  * (power-cuts.ts): those with the remainder 16 on a calm network, and those with 11 in a storm.
- * Fronts rest at random moments in the seeds that end in 250 to 499, or in 750 to 999.
+ * Fronts rest at random moments in the seeds that end in 250 to 499, or in 750 to 999. In those
+ * that end in 200 to 299, sessions are also renewed while their tag is revoked (renewals.ts).
  * Seeds that end in 35 have a burst on slow processors (burst.ts) in place of their single fault.
  * In those whose hundreds are odd, the members change meanwhile.
  *
  * Checkers:
- * - `linearizable`: the history of all programs, with cache hits, expiry, touches and tags.
+ * - `linearizable`: the history of all programs, with cache hits, expiry, touches, tags and bars.
  * - `one-primary`: no cache entry is usable after another pod has become its key's primary.
  * - `terms-grow`: each primary of a partition has a higher term than the one before.
  * - `replicas`: no majority of owners claims to be in sync while it lacks an acknowledged write.
@@ -48,6 +49,7 @@ import { Network } from "./network.ts";
 import { PowerCuts } from "./power-cuts.ts";
 import { Primaries } from "./primaries.ts";
 import { type Key, Observations, Program } from "./program.ts";
+import { raceRenewals, renewedPrefix } from "./renewals.ts";
 import { raceReservations } from "./reservations.ts";
 import { Replicas } from "./replicas.ts";
 import { type Limits, ReliefPods, type Simulation } from "./relief-pods.ts";
@@ -56,7 +58,7 @@ import { SimServer } from "./server.ts";
 
 /** The statistics of a run. */
 export interface SessionsFacts {
-  /** The history of the keys that neither expire nor have tags. */
+  /** The history of the keys that Porcupine's model covers. */
   readonly registers: readonly Operation[];
   readonly hits: number;
   readonly unknown: number;
@@ -198,7 +200,9 @@ class Run {
       );
     }
     const facts = {
-      registers: history.filter(({ key }) => this.#registers.includes(key)),
+      registers: history.filter(
+        ({ key }) => this.#registers.includes(key) || key.startsWith(renewedPrefix),
+      ),
       hits: seen.hits,
       unknown: history.filter(({ endMs }) => endMs === null).length,
       epochs: this.#tier.epoch.number - 1,
@@ -225,6 +229,9 @@ class Run {
     if (!this.#hasWrongClocks) this.#serverFaults?.watchQuietKey();
     // A Valkey may lose a reservation, or the tombstone that has replaced it.
     if (hasLimits(this.#seed) && !server) raceReservations(this.#simulation, this.#fronts);
+    if (hasRenewals(this.#seed) && !server) {
+      raceRenewals(this.#simulation, this.#fronts, this.#seen.history);
+    }
     for (const [index, front] of this.#fronts.entries()) {
       if (this.#kind % 500 >= 250) front.restAtRandom();
       // A front that never writes keeps its entries for long.
@@ -369,6 +376,11 @@ function hasPowerCuts(seed: number): boolean {
 
 function hasBurst(seed: number): boolean {
   return seed % 100 === 35;
+}
+
+/** Wrong clocks and power cuts would need a weaker model. */
+function hasRenewals(seed: number): boolean {
+  return Math.floor(seed / 100) % 10 === 2 && seed % 5 !== 4 && !hasPowerCuts(seed);
 }
 
 function hasLimits(seed: number): boolean {

@@ -1,4 +1,4 @@
-/** porcupine.test.ts compares the checker with Porcupine, whose model has no expiry and no tags. */
+/** porcupine.test.ts compares the checker with Porcupine, whose model lacks expiry and `revoke`. */
 import { expect, test } from "vitest";
 import { findViolation } from "../../../linearizability/checker.ts";
 import type { Action, Operation } from "../../../linearizability/history.ts";
@@ -28,5 +28,22 @@ test.each([
   const right = at(startMs, { kind: "get", value });
   const wrong = at(startMs, { kind: "get", value: value === null ? "a" : null });
   expect(findViolation([...before, right])).toBeUndefined();
+  expect(findViolation([...before, wrong])).toBe(wrong);
+});
+
+test.each([
+  ["a barred tag", "tagged blank bar", false],
+  ["a barred tag and a later save", "tagged blank bar blank", false],
+  ["a renewal after the bar", "tagged blank bar renew", true],
+  ["a renewal before the bar", "tagged blank renew bar", true],
+  ["a revoked key", "tagged bar", false],
+])("a tagged save after %s has only one valid result", (_, steps, succeeded) => {
+  const save = { kind: "save", value: "a", isTagged: true, renews: false, succeeded } as const;
+  const before = steps.split(" ").map((step, index) => {
+    const how = { isTagged: step === "tagged", renews: step === "renew", succeeded: true };
+    return at(10 * index, step === "bar" ? { kind: "bar" } : { ...save, ...how });
+  });
+  const wrong = at(100, { ...save, succeeded: !succeeded });
+  expect(findViolation([...before, at(100, save)])).toBeUndefined();
   expect(findViolation([...before, wrong])).toBe(wrong);
 });

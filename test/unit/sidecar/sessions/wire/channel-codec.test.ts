@@ -84,6 +84,7 @@ const call: fc.Arbitrary<Call> = fc.oneof(
       maxAgeMs: optional(duration),
       tags: optional(fc.array(tag, { maxLength: tableLimits.maxTags })),
       expected: optional(version),
+      renew: optional(fc.constant(true)),
       prefixes: optional(prefixes),
     }),
   }),
