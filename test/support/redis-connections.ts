@@ -1,4 +1,5 @@
 /** Connections to the Redis listeners of two fronts, without sockets and with a fake clock. */
+import type { Client } from "../../sidecar/sessions/api/redis/command.ts";
 import { Dispatcher, Running } from "../../sidecar/sessions/api/redis/dispatcher.ts";
 import { Keyspace } from "../../sidecar/sessions/api/redis/keyspace.ts";
 import { encodeReply } from "../../sidecar/sessions/api/redis/resp.ts";
@@ -10,18 +11,18 @@ function frontOf(rig: SharedSessionsRig, pod: string) {
   const tier = rig.tiersOf(pod).fronts.get("web")?.shared;
   if (tier === undefined) throw new Error(`${pod} is no front`);
   const keyspace = new Keyspace(tier, { timers: time, clock: time, onDropped: () => undefined });
+  const newClient = (): Client => ({
+    id: 1,
+    tier,
+    keyspace,
+    protocol: 2,
+    database: 0,
+    command: "",
+    isSubscribed: false,
+  });
   /** @returns a function that starts a command, and resolves with its reply on one line. */
   const connect = () => {
-    const client = {
-      id: 1,
-      tier,
-      keyspace,
-      protocol: 2,
-      database: 0,
-      command: "",
-      isSubscribed: false,
-    } as const;
-    const dispatcher = new Dispatcher(client);
+    const dispatcher = new Dispatcher(newClient());
     return async (...request: Request): Promise<string> => {
       const reply = dispatcher.dispatch(request.map((it) => Buffer.from(String(it), "latin1")));
       const ended = await (reply instanceof Running
@@ -34,7 +35,7 @@ function frontOf(rig: SharedSessionsRig, pod: string) {
     };
   };
   const send = (...request: Request) => rig.cluster.after(connect()(...request), 11_000);
-  return { tier, connect, send };
+  return { tier, newClient, connect, send };
 }
 
 export async function startRedisFronts(

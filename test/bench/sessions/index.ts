@@ -17,6 +17,7 @@ import { measureHits } from "./hits.ts";
 import { measureOverload } from "./overload.ts";
 import type { Part, Plan } from "./part.ts";
 import { measureFaults } from "./recovery-times.ts";
+import { measureScripts } from "./scripts.ts";
 import { measureWrites } from "./writes.ts";
 
 const parts: Readonly<Record<string, Part>> = {
@@ -24,6 +25,7 @@ const parts: Readonly<Record<string, Part>> = {
   hits: measureHits,
   writes: measureWrites,
   overload: measureOverload,
+  scripts: measureScripts,
   express: measureExpress,
   waits: measureFaults,
   fronts: measureFronts,

@@ -108,6 +108,29 @@ skipUnless(hasValkey(), "needs redis-server and redis-cli")(
       expect(await repliesOf(await at(0))).toEqual(real);
     });
 
+    test("each global of Redis's scripts is here too, or refuses the whole script", async () => {
+      const list = `local names = {}
+        for name, value in pairs(_G) do
+          if not name:find("^__") and name ~= "_G" then
+            names[#names + 1] = name
+            for member in pairs(type(value) == "table" and value or {}) do
+              names[#names + 1] = name .. "." .. member
+            end
+          end
+        end
+        return table.concat(names, " ")`;
+      const listed = await (await open((await startValkey()).port)).send("EVAL", list, 0);
+      // Later servers than Redis 7.0 have more.
+      const isLater = /^(?:os|server)\b|^redis\.(?:SERVER|VALKEY)_|decode_array/;
+      const names = (listed.split("\r\n")[1] ?? "").split(" ").filter((it) => !isLater.test(it));
+      expect(names).toContain("bit.bxor");
+      const replies = await (await at(0)).pipeline(
+        names.map((it) => ["EVAL", `return pcall(function() assert(${it} ~= nil) end)`, 0]),
+      );
+      const isRight = (reply = "") => reply === ":1\r\n" || reply.includes("nothing was changed");
+      expect(names.filter((_, index) => !isRight(replies[index]))).toEqual([]);
+    });
+
     test("redis-cli --pipe works", () => {
       const input = encodeRequest(["SET", "piped", 1]);
       const output = execFileSync("redis-cli", ["-s", tier.front(0).socketPath, "--pipe"], {

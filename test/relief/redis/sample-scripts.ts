@@ -33,6 +33,20 @@ return {pcall(cjson.encode, 0 / 0) or 0, pcall(cjson.encode, {[99] = 1}) or 0, p
 return cjson.decode([=[["\u00e4\ud83d\ude00\\u0041\u0022\u0000", 1e3, null, false, [2]]]=])
 return cjson.encode(cjson.decode('{"user":"\195\164","err":"x","n":null,"list":[1.5]}'))
 return cjson.decode("null") == cjson.null
+return {pcall(cjson.encode, {print = type}) or 0, pcall(cjson.decode, "[nothing]") or 0}
+return {{double = 1.5}, {double = -1 / 0}, {double = "1"}, {map = {a = {set = {b = 1}}}}, {a = 1}}
+return {redis.status_reply(), redis.error_reply(5), redis.sha1hex(5), pcall(redis.sha1hex)}
+error()
+error(true)
+return {#redis.call("TIME"), type(redis.call("time")[2]), redis.call("TIME")[1] + 0 > 1.7e9}
+return {bit.band(255, "60", 2^32 + 15), bit.bor(1, 2, 2^31), bit.bxor(-1, 5), bit.bnot(1, "x"), bit.bswap(258)}
+return {bit.lshift(1, 35), bit.rshift(-1, 0), bit.rshift(-1, 4), bit.arshift(-256, 4), bit.rol(-2, 33), bit.ror(3, 1)}
+return {bit.tobit(2.5), bit.tobit(-3.5), bit.tobit(2^60), bit.tohex(255), bit.tohex(-1, -20), bit.tohex(4660, 2), bit.tohex(1, 0)}
+return {bit.band()}
+return {bit.lshift(1, {})}
+math.randomseed(1798720000123) return {math.random(1e6), math.random(-5, 5), math.random() .. ""}
+math.randomseed(-7.5) local sum = 0 for at = 1, 999 do sum = sum + math.random(2^31 - 1) end return sum
+return {math.random(0)}
 `
   .trim()
   .split("\n");

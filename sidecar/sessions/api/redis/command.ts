@@ -2,7 +2,7 @@
 import { type Operation, type Outcome, parseInteger } from "../../protocol/operations.ts";
 import type { SharedTier } from "../../front/shared-tier.ts";
 import { CommandError } from "./command-error.ts";
-import type { Keyspace } from "./keyspace.ts";
+import type { Key, Keyspace } from "./keyspace.ts";
 import type { Protocol, Reply } from "./resp.ts";
 
 /** The state of one connection. */
@@ -27,6 +27,18 @@ export interface KeyPlan {
   readonly reply: (outcomes: readonly Outcome[]) => Reply;
 }
 
+/** A command on one key whose operations are known only when it has read the key. */
+export interface KeyTask {
+  readonly key: Key;
+  /**
+   * @param mayCommit is asked before any operations are sent.
+   * @returns undefined if that has said no. Nothing was changed then.
+   */
+  readonly run: (
+    mayCommit: (operations: readonly Operation[]) => boolean,
+  ) => Promise<Reply | undefined>;
+}
+
 /** A command. Its arguments do not include its name. */
 export type Command = {
   /** The least and the most arguments. */
@@ -39,6 +51,10 @@ export type Command = {
   | {
       /** Starts when the connection's earlier commands have ended. Later ones wait for it. */
       readonly runAlone: (args: readonly Buffer[], client: Client) => Promise<Reply>;
+    }
+  | {
+      /** Waits for earlier commands with the same key, and for all of them if it deletes. */
+      readonly task: (args: readonly Buffer[], client: Client) => KeyTask;
     }
   | {
       /** Waits only for earlier commands with the same keys. No other kind may follow MULTI. */

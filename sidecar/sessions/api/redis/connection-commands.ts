@@ -45,6 +45,7 @@ export const connectionCommands: Commands = {
       isSubscribed && protocol === 2 ? ["pong", message ?? ""] : (message ?? { status: "PONG" }),
   },
   ECHO: { arity: [1, 1], run: ([message = noBytes]) => message },
+  TIME: { arity: [0, 0], run: () => timeReply(Date.now()) },
   SELECT: {
     arity: [1, 1],
     run: ([index], client) => {
@@ -83,6 +84,11 @@ export const connectionCommands: Commands = {
     },
   },
 };
+
+/** Seconds since 1970, and microseconds. */
+export function timeReply(epochMs: number): Reply {
+  return [String(Math.floor(epochMs / 1_000)), String((epochMs % 1_000) * 1_000)];
+}
 
 function hello([version, ...options]: readonly Buffer[], client: Client): Reply {
   const protocol = version === undefined ? BigInt(client.protocol) : parseInteger(version);

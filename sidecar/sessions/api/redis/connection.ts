@@ -24,6 +24,8 @@ interface Slot {
   /** Undefined while its command runs. Null: the connection ends here. */
   text: string | null | undefined;
   readonly reservedBytes: number;
+  /** By how much the reply exceeds that. Only a script can give such a reply. */
+  excessBytes: number;
 }
 
 const limits = {
@@ -63,6 +65,7 @@ export class Connection {
   /** Replies that are due, one character for each byte. */
   #output = "";
   #reservedBytes = 0;
+  #excessBytes = 0;
   #isAlone = false;
   #isPumpDue = false;
   /** The client has sent its last byte. */
@@ -165,7 +168,7 @@ export class Connection {
   }
 
   #enqueue(text: Slot["text"], sizeBytes: number): Slot {
-    const slot = { text, reservedBytes: sizeBytes + limits.commandBytes };
+    const slot = { text, reservedBytes: sizeBytes + limits.commandBytes, excessBytes: 0 };
     this.#slots.push(slot);
     this.#reserve(slot.reservedBytes);
     return slot;
@@ -181,7 +184,9 @@ export class Connection {
     const slot = this.#enqueue(undefined, requestBytes + keyCount * tier.entrySizeBytes);
     this.#isAlone = isAlone;
     const settle = (text: string | null): void => {
-      slot.text = text;
+      slot.text = this.#socket.destroyed ? null : text;
+      slot.excessBytes = Math.max(0, (slot.text?.length ?? 0) - slot.reservedBytes);
+      this.#excessBytes += slot.excessBytes;
       if (text === null) this.#isClosing = true;
       if (isAlone) this.#isAlone = false;
       if (this.#isPumpDue) return;
@@ -209,6 +214,7 @@ export class Connection {
     for (let slot = this.#slots[0]; slot?.text !== undefined; slot = this.#slots[0]) {
       this.#slots.shift();
       this.#reserve(-slot.reservedBytes);
+      this.#excessBytes -= slot.excessBytes;
       if (slot.text !== null) this.#output += slot.text;
       else if (this.#socket.writable) {
         this.#write();
@@ -228,7 +234,8 @@ export class Connection {
   #reportHeld(): void {
     const { destroyed, writableLength } = this.#socket;
     const inputBytes = this.#parser.heldBytes + this.#dispatcher.heldBytes;
-    const moreBytes = (destroyed ? 0 : inputBytes + writableLength) - this.heldBytes;
+    const moreBytes =
+      (destroyed ? 0 : inputBytes + writableLength + this.#excessBytes) - this.heldBytes;
     this.heldBytes += moreBytes;
     if (moreBytes !== 0) this.#owner.onHeld(moreBytes);
   }

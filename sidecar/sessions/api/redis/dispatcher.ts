@@ -4,6 +4,7 @@ import {
   type Client,
   type Command,
   type KeyPlan,
+  type KeyTask,
   operationAt,
   printable,
   replyOf,
@@ -83,6 +84,7 @@ export class Dispatcher {
       );
     }
     if ("plan" in command) return this.#start(command.plan(args));
+    if ("task" in command) return this.#startTask(command.task(args, this.#client));
     return "run" in command ? command.run(args, this.#client) : this.#startAlone(command, args);
   }
 
@@ -139,6 +141,23 @@ export class Dispatcher {
     );
   }
 
+  /**
+   * A task that deletes too early is run again after the earlier commands. It must not wait between
+   * its read and its commit: it has its key's turn then, for which those commands may be waiting.
+   */
+  #startTask({ key, run }: KeyTask): Running {
+    let earlier = this.#earlierIf(true)?.then(() => void (earlier = undefined));
+    const start = async (): Promise<Reply> => {
+      for (;;) {
+        if (this.#isCancelled) throw new ReadFailure();
+        const reply = await run((operations) => earlier === undefined || !operations.some(deletes));
+        if (reply !== undefined) return reply;
+        await earlier;
+      }
+    };
+    return new Running(this.#inOrder(key, start, undefined), 1);
+  }
+
   #startAlone(command: Extract<Command, { runAlone: unknown }>, args: readonly Buffer[]): Running {
     const reply = Promise.all(this.#lastOfKey.values()).then(() => {
       if (this.#isCancelled) throw new ReadFailure();
@@ -152,7 +171,6 @@ export class Dispatcher {
     return mustWait && this.#lastOfKey.size > 0 ? Promise.all(this.#lastOfKey.values()) : undefined;
   }
 
-  /** A front may send a call again, so the next one of its key waits until it has ended. */
   #apply(
     key: Key,
     operations: readonly Operation[],
@@ -162,20 +180,29 @@ export class Dispatcher {
       this.#isCancelled
         ? Promise.reject(new ReadFailure())
         : this.#client.keyspace.apply(key, operations);
+    return this.#inOrder(key, start, earlier);
+  }
+
+  /** A front may send a call again, so the next one of its key waits until it has ended. */
+  #inOrder<T>(
+    key: Key,
+    start: () => Promise<T>,
+    earlier: Promise<unknown> | undefined,
+  ): Promise<T> {
     const orderKey = orderKeyOf(key);
     // A command may name a key twice.
     const last = this.#lastOfKey.get(orderKey);
-    const outcomes = (earlier?.then(() => last) ?? last)?.then(start) ?? start();
+    const result = (earlier?.then(() => last) ?? last)?.then(start) ?? start();
     const forget = (): void => {
       if (this.#lastOfKey.get(orderKey) === ended) this.#lastOfKey.delete(orderKey);
     };
-    const ended: Promise<void> = outcomes.then(forget, (error: unknown) => {
+    const ended: Promise<void> = result.then(forget, (error: unknown) => {
       // A command that follows a failed read on this connection gets no reply, so must not start.
       if (error instanceof ReadFailure) this.cancel();
       forget();
     });
     this.#lastOfKey.set(orderKey, ended);
-    return outcomes;
+    return result;
   }
 }
 

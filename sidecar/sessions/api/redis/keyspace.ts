@@ -49,6 +49,8 @@ export type Applied = Extract<CallResult, { type: "session" | "ended" }>;
 
 const readTimeoutMs = 10_000;
 const retryMs = 100;
+/** After scripts have run for this long, the front's other work gets a turn. */
+const scriptSliceMs = 20;
 const maxRenameAttempts = 16;
 /** A key that begins with this and ends with a handle names a session without being its id. */
 export const handlePrefix = "handle:";
@@ -73,6 +75,9 @@ export class Keyspace {
   readonly #components: KeyspaceComponents;
   /** The last RENAME or script of each key that has one in progress. */
   readonly #lastOfKey = new Map<Key["id"], Promise<unknown>>();
+  /** The time that scripts have taken since the last pause. */
+  #scriptsMs = 0;
+  #pause: Promise<void> | undefined;
 
   constructor(tier: SharedTier, components: KeyspaceComponents) {
     this.#tier = tier;
@@ -126,15 +131,14 @@ export class Keyspace {
     key: Key,
     decide: (found: Applied) => T,
   ): Promise<T> {
-    const { clock, timers } = this.#components;
+    const { clock } = this.#components;
     const deadlineMs = clock.nowMs() + readTimeoutMs;
     return this.#inOrder(key, async () => {
-      // A pipeline of scripts that need no call must not keep the front from renewing its leases.
-      if (key.id === undefined) await new Promise<void>((resolve) => void timers.after(0, resolve));
       let found: Applied | undefined;
       while (clock.nowMs() < deadlineMs) {
         found ??= await this.#change(key, [{ type: "watch" }]);
-        const decision = decide(found);
+        while (this.#pause !== undefined) await this.#pause;
+        const decision = this.#timed(decide, found);
         if (decision.operations.length === 0) return decision;
         const [expiry] = found.outcomes ?? [];
         const operand = Buffer.from(String(typeof expiry === "number" ? expiry : 0));
@@ -145,6 +149,22 @@ export class Keyspace {
       }
       throw new CommandError(texts.busy);
     });
+  }
+
+  /** Many scripts may be ready at once. They must not keep the front from renewing its leases. */
+  #timed<T>(decide: (found: Applied) => T, found: Applied): T {
+    const { clock, timers } = this.#components;
+    const startMs = clock.nowMs();
+    try {
+      return decide(found);
+    } finally {
+      this.#scriptsMs += clock.nowMs() - startMs;
+      if (this.#scriptsMs >= scriptSliceMs) {
+        this.#scriptsMs = 0;
+        const paused = new Promise<void>((resolve) => void timers.after(0, resolve));
+        this.#pause = paused.then(() => (this.#pause = undefined));
+      }
+    }
   }
 
   #inOrder<T>({ id }: Key, run: () => Promise<T>): Promise<T> {

@@ -12,8 +12,8 @@
  *
  * **Order.** The commands of a connection run at once, because many clients send all their
  * requests over one. Those of one key run one after the other, and replies leave in the order of
- * the requests. A deletion may open a lock, so it waits for all earlier commands. Scripts
- * (scripts.ts), RENAME and searches run alone (dispatcher.ts).
+ * the requests. A deletion may open a lock, so it waits for all earlier commands, also that of a
+ * script (scripts.ts). RENAME and searches run alone (dispatcher.ts).
  *
  * **Failures.** A change is sent again only if it surely had no effect. Otherwise it gets `-ERR`.
  * A read is tried for 10 s, and then its connection is closed (keyspace.ts). It never gets nil or

@@ -1,10 +1,10 @@
-/** Scripts and RENAME. They run alone, so that no lock opens before the write that it guards. */
+/** Scripts and RENAME. Either may open a lock, which must not precede the write that it guards. */
 import { hash } from "node:crypto";
 import { RecentMap } from "../../../../runtime/pure/collections/recent-map.ts";
 import { type Commands, noBytes, printable, wordOf, wrongArity } from "./command.ts";
 import { CommandError } from "./command-error.ts";
 import { ok, type Reply } from "./resp.ts";
-import { checkSyntax, runScript, type Script } from "./scripts.ts";
+import { checkSyntax, scriptTask, type Script } from "./scripts.ts";
 
 const scriptLimits = { count: 256, sourceBytes: 65_536 } as const;
 /** By their digests. A client sends a script again when it is told that it is missing. */
@@ -13,14 +13,16 @@ const scripts = new RecentMap<string, Script>(scriptLimits.count);
 export const lockCommands: Commands = {
   EVAL: {
     arity: [2, Infinity],
-    runAlone: async ([source = noBytes, ...args], client) => runScript(load(source), args, client),
+    task: ([source = noBytes, ...args], client) => scriptTask(load(source), args, client),
   },
   EVALSHA: {
     arity: [2, Infinity],
-    runAlone: async ([digest, ...args], client) => {
+    task: ([digest, ...args], client) => {
       const script = scriptOf(digest);
-      if (script === undefined) return { error: "NOSCRIPT No matching script. Please use EVAL." };
-      return runScript(script, args, client);
+      if (script === undefined) {
+        throw new CommandError("NOSCRIPT No matching script. Please use EVAL.");
+      }
+      return scriptTask(script, args, client);
     },
   },
   SCRIPT: { arity: [1, Infinity], run: manageScripts },

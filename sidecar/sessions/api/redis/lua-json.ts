@@ -1,5 +1,5 @@
 /** `cjson` as Redis has it. Strings have one character for each byte. */
-import { CommandError } from "./command-error.ts";
+import { CommandError, refuseScript } from "./command-error.ts";
 import { type LuaValue, tableOf } from "./lua.ts";
 
 /** JSON is parsed outside Lua's memory, where each value takes up to 200 bytes. */
@@ -17,7 +17,23 @@ export function decodeJson(text: string): LuaValue {
     const characters = String(JSON.parse(`"${escaped}"`));
     return JSON.stringify(Buffer.from(characters).toString("latin1")).slice(1, -1);
   });
-  return fromJson(JSON.parse(inBytes));
+  try {
+    return fromJson(JSON.parse(inBytes));
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    JSON.parse(text.replaceAll(/"(?:[^"\\]|\\.)*"|[-+\w.]+/gs, toStrictToken));
+    return refuseScript(
+      "decodes NaN, a raw line break or the like, which is not supported. Store standard JSON",
+    );
+  }
+}
+
+/** Replaces a string or a number that only cjson accepts. */
+function toStrictToken(token: string): string {
+  if (token.startsWith('"')) return token.replaceAll(/[^\0 -\xff]/g, " ");
+  return /^[-+]?(?:inf(?:inity)?|nan|0x[\da-f]+|\d+\.?\d*(?:e[-+]?\d+)?)$/i.test(token)
+    ? "0"
+    : token;
 }
 
 function fromJson(json: unknown): LuaValue {
@@ -35,6 +51,7 @@ export function encodeJson(value: LuaValue): string {
   }
   if (typeof value === "number") return encodeNumber(value);
   if (!(value instanceof Map)) return String(value ?? null);
+  if ([...value.values()].includes(undefined)) throw new SyntaxError("type not supported");
   const keys = [...value.keys()];
   const indexes = keys.filter((it): it is number => Number.isInteger(it) && Number(it) > 0);
   if (keys.length > 0 && indexes.length === keys.length) {

@@ -4,6 +4,7 @@
  * **A run.** The front reads the key from its primary, and runs the script on a copy (lua.ts).
  * `redis.call` plans a command as the listener does, and applies it to the copy as the primary
  * does. Nothing else happens, so a run may be repeated. Relief pods never run Lua.
+ * `TIME` is this host's clock, as for the dates of commands, and stands still during a run.
  *
  * **The commit.** The operations that have changed the copy go to the primary as one change, behind
  * a `watch` of the key's version and expiry. So bars, tags and limits hold as for any write. If the
@@ -14,7 +15,7 @@
  * would have run, and that is refused here, changes nothing, and `pcall` cannot hide the refusal.
  * A commit whose outcome is unknown is not repeated.
  */
-import { hash, randomInt } from "node:crypto";
+import { randomInt } from "node:crypto";
 import { maxDurationMs } from "../../../../runtime/index.ts";
 import {
   applyChange,
@@ -26,8 +27,10 @@ import { fromLatin1, toLatin1 } from "../../session-keys.ts";
 import type { SessionRecord } from "../../store/records/index.ts";
 import {
   type Client,
+  errorTexts,
   integerOf,
   type KeyPlan,
+  type KeyTask,
   noBytes,
   operationAt,
   printable,
@@ -35,11 +38,12 @@ import {
   wordOf,
   wrongArity,
 } from "./command.ts";
-import { CommandError } from "./command-error.ts";
+import { CommandError, refuseScript } from "./command-error.ts";
+import { timeReply } from "./connection-commands.ts";
 import { keyCommands } from "./key-commands.ts";
 import type { Applied } from "./keyspace.ts";
 import { Lua, type LuaValue, tableOf } from "./lua.ts";
-import { decodeJson, encodeJson } from "./lua-json.ts";
+import { callLibrary, prelude } from "./lua-libraries.ts";
 import type { Reply } from "./resp.ts";
 
 export interface Script {
@@ -48,76 +52,10 @@ export interface Script {
   readonly source: string;
 }
 
-/** It leaves scripts only what Redis gives them. Without `keys`, a run only compiles its script. */
-const prelude = `
-local host, compile, try, type, error = ..., loadstring, pcall, type, error
-local function orRaise(result)
-  if type(result) == "table" and result.err then error(result) end
-  return result
-end
-local function unwrap(ok, ...)
-  if not ok and type((...)) == "table" and (...).err then return ok, (...).err end
-  return ok, ...
-end
-function pcall(...) return unwrap(try(...)) end
-redis = {
-  call = function(...) return orRaise(host("call", ...)) end,
-  pcall = function(...) return host("call", ...) end,
-  status_reply = function(text) return { ok = text } end,
-  error_reply = function(text)
-    text = text:gsub("^-", "")
-    return { err = text:find(" ") and text or "ERR " .. text }
-  end,
-  sha1hex = function(text) return host("sha1", tostring(text)) end,
-  replicate_commands = function() return true end,
-  log = function() end, LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
-}
-cjson = {
-  encode = function(value) return orRaise(host("encode", value)) end,
-  decode = function(text) return orRaise(host("decode", text .. ""))[1] end,
-}
--- The C library of WebAssembly converts integers with 32 bits, and that of Redis with 64.
-local format, parse = string.format, tonumber
-function string.format(pattern, ...)
-  local args, at = { ... }, 0
-  pattern = (pattern .. ""):gsub("%%([-+ #%d]*)(%.?%d*)(.)", function(width, precision, kind)
-    if kind == "%" then return end
-    at = at + 1
-    local value, isSigned = kind:find("[diouxX]") and parse(args[at] or ""), kind:find("[di]")
-    if not value or math.abs(value) < 2^31 and (isSigned or value >= 0) then return end
-    if precision ~= "" or not isSigned then host("wide") end
-    args[at] = math.modf(value)
-    return "%" .. width .. ".0f"
-  end)
-  return format(pattern, unpack(args, 1, select("#", ...)))
-end
-function tonumber(...)
-  local value, base = parse(...), select(2, ...)
-  if base and base ~= 10 and value and value >= 2^32 - 1 then host("wide") end
-  return value
-end
-for name in ([[coroutine debug dofile io load loadfile loadstring module newproxy os package print
-  require]]):gmatch("%w+") do _G[name] = nil end
-string.dump = nil
-setmetatable(_G, {
-  __index = function(_, name)
-    error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
-  end,
-  __newindex = function() error("Attempt to modify a readonly table", 2) end,
-})
-return function(source, keys, args, seed, null)
-  if source:byte() == 27 then return { false, "user_script:1: bytecode is not supported" } end
-  local script, failure = compile(source, "@user_script")
-  if not script or not keys then return { script ~= nil, failure } end
-  rawset(rawset(_G, "KEYS", keys), "ARGV", args)
-  cjson.null = null
-  math.randomseed(seed)
-  local ok, result = try(script)
-  return { ok, result }
-end`;
-
 /** The reply of MGET has a copy of the value for each. */
 const maxKeyRepeats = 16;
+
+const errorsOfRedis: ReadonlySet<string> = new Set(Object.values(errorTexts));
 
 let lua: Lua | undefined;
 
@@ -134,30 +72,41 @@ export function checkSyntax({ source }: Script): void {
     throw new CommandError(`ERR Error compiling script (new function): ${textOf(failure)}`);
 }
 
-/** @param args The number of keys, the keys, and the other arguments. */
-export async function runScript(
+/**
+ * @param args The number of keys, the keys, and the other arguments.
+ * @throws {CommandError} if that number is wrong.
+ */
+export function scriptTask(
   { source, digest }: Script,
   [count, ...args]: readonly Buffer[],
   { keyspace, database, command }: Client,
-): Promise<Reply> {
+): KeyTask {
   const keyCount = Number(integerOf(count));
-  if (keyCount < 0) return { error: "ERR Number of keys can't be negative" };
+  if (keyCount < 0) throw new CommandError("ERR Number of keys can't be negative");
   if (keyCount > args.length) {
-    return { error: "ERR Number of keys can't be greater than number of args" };
+    throw new CommandError("ERR Number of keys can't be greater than number of args");
   }
-  const key = keyCount === 0 ? undefined : args[0];
+  const name = keyCount === 0 ? undefined : args[0];
+  const key = keyspace.keyOf(database, name ?? noBytes, command);
   const tables = [args.slice(0, keyCount), args.slice(keyCount)].map(toLua);
-  const run = (found: Applied) => {
-    let copy = new KeyCopy(key, found);
+  const runOn = (found: Applied): { operations: readonly Operation[]; reply?: Reply } => {
+    let copy = new KeyCopy(name, found);
     const [hasSucceeded, result] = execute([source, ...tables, randomInt(2 ** 31), null], () => {
-      copy = new KeyCopy(key, found);
-      return ([name, ...rest]) => (name === "call" ? toLua(copy.call(rest)) : help(name, rest[0]));
+      copy = new KeyCopy(name, found);
+      return (call) => (call[0] === "call" ? toLua(copy.call(call.slice(1))) : callLibrary(call));
     });
     if (hasSucceeded) return { operations: copy.operations, reply: fromLua(result) };
-    const error = textOf(fieldOf(result, "err")) || `ERR ${textOf(result)}`;
+    const error = textOf(fieldOf(result, "err")) || `ERR ${textOf(result) || "unknown error"}`;
     return { operations: copy.operations, reply: { error: `${error} script: ${digest}` } };
   };
-  return (await keyspace.update(keyspace.keyOf(database, key ?? noBytes, command), run)).reply;
+  const run: KeyTask["run"] = async (mayCommit) => {
+    const { reply } = await keyspace.update(key, (found) => {
+      const decision = runOn(found);
+      return mayCommit(decision.operations) ? decision : { operations: [] };
+    });
+    return reply;
+  };
+  return { key, run };
 }
 
 /** The key of one run. Its time stands still at 0, as it does for a script in Redis. */
@@ -165,6 +114,7 @@ class KeyCopy {
   /** Those that have changed it. */
   readonly operations: Operation[] = [];
   readonly #key: Buffer | undefined;
+  readonly #epochMs = Date.now();
   #record: SessionRecord | undefined;
 
   constructor(key: Buffer | undefined, found: Applied) {
@@ -182,9 +132,14 @@ class KeyCopy {
       return { error: "ERR Lua redis lib command arguments must be strings or integers" };
     }
     const [name, ...args] = texts.map((it) => fromLatin1(String(it)));
+    if (wordOf(name) === "TIME") {
+      return args.length === 0 ? timeReply(this.#epochMs) : { error: wrongArity("TIME").message };
+    }
     const command = keyCommands[wordOf(name)];
     if (command === undefined || !("plan" in command)) {
-      refuse(`calls '${printable(name)}', which is not supported in scripts. Use a Redis for it`);
+      refuseScript(
+        `calls '${printable(name)}', which is not supported in scripts. Use a Redis for it`,
+      );
     }
     let plan: KeyPlan;
     try {
@@ -192,19 +147,24 @@ class KeyCopy {
         throw wrongArity(wordOf(name));
       plan = command.plan(args);
     } catch (error) {
-      if (error instanceof CommandError) return { error: error.message };
-      throw error;
+      if (!(error instanceof CommandError)) throw error;
+      // Redis has no such error.
+      if (error.message.includes("not supported")) refuseCommand(error.message);
+      return { error: error.message };
     }
     if (plan.keys.some((it) => this.#key?.equals(it) !== true)) {
-      refuse("uses another key than KEYS[1], which is not supported. Use a script for each key");
+      refuseScript(
+        "uses another key than KEYS[1], which is not supported. Use a script for each key",
+      );
     }
     if (plan.keys.length > maxKeyRepeats) {
-      refuse(`names its key more than ${maxKeyRepeats} times in one command. Name it once`);
+      refuseScript(`names its key more than ${maxKeyRepeats} times in one command. Name it once`);
     }
-    return replyOf(
-      plan,
-      plan.keys.map((_, at) => this.#apply(operationAt(plan, at))),
-    );
+    const outcomes = plan.keys.map((_, at) => this.#apply(operationAt(plan, at)));
+    const reply = replyOf(plan, outcomes);
+    const isError = typeof reply === "object" && reply !== null && "error" in reply;
+    if (isError && !errorsOfRedis.has(reply.error)) refuseCommand(reply.error);
+    return reply;
   }
 
   #apply(operation: Operation): Outcome {
@@ -213,30 +173,15 @@ class KeyCopy {
     const applied = applyChange(change, { found: this.#record, nowMs: 0, lifetime });
     if (applied?.record !== this.#record) this.operations.push(operation);
     if (this.operations.length >= changeLimits.operations) {
-      refuse(`has more than ${changeLimits.operations - 1} writes. Split it`);
+      refuseScript(`has more than ${changeLimits.operations - 1} writes. Split it`);
     }
     this.#record = applied?.record;
     return applied?.outcomes[0];
   }
 }
 
-function refuse(reason: string): never {
-  throw new CommandError(`ERR nothing was changed, because the script ${reason}`);
-}
-
-/** The functions of the prelude that need no key. */
-function help(name: LuaValue, value: LuaValue): LuaValue {
-  const text = typeof value === "string" ? value : "";
-  if (name === "wide") refuse("converts an integer of more than 31 bits. Use %d and base 10");
-  if (name === "sha1") return hash("sha1", fromLatin1(text));
-  try {
-    return name === "encode" ? encodeJson(value) : tableOf([decodeJson(text)]);
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-    // The message of JSON.parse quotes its input.
-    const reason = name === "encode" ? error.message : "it is not JSON";
-    return toLua({ error: `ERR cjson has refused a value: ${reason}` });
-  }
+function refuseCommand(error: string): never {
+  refuseScript(`has a command that is refused: ${error.replace(/^ERR /, "")}`);
 }
 
 function fieldOf(table: LuaValue, key: string | number): LuaValue {
@@ -266,6 +211,16 @@ function fromLua(value: LuaValue): Reply {
   if (!(value instanceof Map)) return value === true ? 1 : null;
   if (typeof value.get("err") === "string") return { error: textOf(value.get("err")) };
   if (typeof value.get("ok") === "string") return { status: textOf(value.get("ok")) };
+  const [double, map, set] = ["double", "map", "set"].map((name) => value.get(name));
+  if (typeof double === "number") {
+    return { double: String(double).replace("Infinity", "inf").toLowerCase() };
+  }
+  if (value.has("big_number") || value.has("verbatim_string")) {
+    refuseScript("returns big_number or verbatim_string, which is not supported. Return a string");
+  }
+  if (map instanceof Map)
+    return { map: [...map].map(([name, it]) => [fromLua(name), fromLua(it)]) };
+  if (set instanceof Map) return { set: [...set.keys()].map(fromLua) };
   const items: Reply[] = [];
   while (value.has(items.length + 1)) items.push(fromLua(value.get(items.length + 1)));
   return items;

@@ -242,3 +242,21 @@ test("a change whose outcome is unknown is not sent again", async () => {
   await expect(one.start("k", refresh)).rejects.toThrow(ReadFailure);
   expect(change).toHaveBeenCalledTimes(2);
 });
+
+test("slow scripts that are ready at once let timers run between them", async () => {
+  const { rig, one } = await startFronts();
+  const { time } = rig.cluster;
+  let spentMs = 0;
+  const clock = { nowMs: () => time.nowMs() + spentMs };
+  const keyspace = new Keyspace(one.tier, { timers: time, clock, onDropped: () => undefined });
+  vi.spyOn(one.tier, "change").mockResolvedValue({ type: "ended", wasAlive: false });
+  const order: string[] = [];
+  const decide = () => {
+    order.push("script");
+    spentMs += 50;
+    time.after(0, () => order.push("timer"));
+    return { operations: [] };
+  };
+  await rig.after(Promise.all(["a", "b"].map((it) => keyspace.update(one.keyOf(it), decide))));
+  expect(order.slice(0, 3)).toEqual(["script", "timer", "script"]);
+});

@@ -64,6 +64,15 @@ test("what a script writes gets its tags, and is dropped for a barred key", asyn
   expect(await other.send("EXISTS", "k")).toBe(":0");
 });
 
+test("a script has the time of its front, which stands still", async () => {
+  const { one } = await startRedisFronts();
+  let epochMs = 1_798_720_000_123;
+  const now = vi.spyOn(Date, "now").mockImplementation(() => epochMs++);
+  const script = "return {redis.call('TIME'), redis.call('time')}";
+  const reply = await one.send("EVAL", script, 0).finally(() => now.mockRestore());
+  expect(reply).toMatch(/^\*2 (\*2 1798720000 1\d\d000) \1$/);
+});
+
 test("a key without a TTL lives on while scripts read it", async () => {
   const { rig, one } = await startRedisFronts({ ttl: { idleMs: 10_000, absoluteMs: 1e6 } });
   await one.send("SET", "k", "a");
@@ -75,6 +84,19 @@ test("a key without a TTL lives on while scripts read it", async () => {
 
 test.for([
   ["another key", "redis.pcall('GET', 'other')", "another key"],
+  ["its key beside another", "redis.pcall('MSET', KEYS[1], 1, 'other', 2)", "another key"],
+  ["MSETNX of several keys", "redis.pcall('MSETNX', KEYS[1], 1, 'other', 2)", "several keys"],
+  [
+    "a repeated field",
+    `redis.call('DEL', KEYS[1]) redis.call('HSET', KEYS[1], 'f', ('v'):rep(500))
+    local names = {} for at = 1, 200 do names[at] = 'f' end
+    redis.pcall('HMGET', KEYS[1], unpack(names))`,
+    "each field once",
+  ],
+  ["a missing library", "pcall(function() return cmsgpack.pack(1) end)", "cmsgpack"],
+  ["a missing function", "pcall(function() redis.setresp(3) end)", "redis.setresp"],
+  ["JSON that only cjson reads", "pcall(cjson.decode, '[NaN, \"\\n\"]')", "NaN"],
+  ["a big number as its reply", "return {{big_number = '1'}}", "big_number"],
   ["an unsupported command", "redis.pcall('SADD', KEYS[1], 1)", "SADD"],
   ["a script in a script", "redis.pcall('EVAL', 'return 1', 0)", "EVAL"],
   ["too many writes", "for i = 1, 127 do redis.call('SET', KEYS[1], i) end", "writes"],
@@ -126,11 +148,11 @@ test("a script has only the listed globals, and sees nothing of an earlier one",
   const { one } = await startRedisFronts();
   const spoil = "rawset(_G, 'left', ARGV[1]) getmetatable('').__index.rep = nil redis.call = nil";
   expect(await one.send("EVAL", spoil, 0, "secret")).toBe("$-1");
-  const list = `local names = {type(redis.call), type(string.dump), ('a'):rep(2)}
+  const list = `local names = {type(redis.call), type(rawget(string, 'dump')), ('a'):rep(2)}
     for name in pairs(_G) do names[#names + 1] = name end
     table.sort(names) return table.concat(names, ' ')`;
   expect(await one.send("EVAL", list, 0)).toBe(
-    "ARGV KEYS _G _VERSION aa assert cjson collectgarbage error function gcinfo getfenv " +
+    "ARGV KEYS _G _VERSION aa assert bit cjson collectgarbage error function gcinfo getfenv " +
       "getmetatable ipairs math next nil pairs pcall rawequal rawget rawset redis select setfenv " +
       "setmetatable string table tonumber tostring type unpack xpcall",
   );
