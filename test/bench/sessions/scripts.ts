@@ -16,7 +16,7 @@ const script = `local hits = redis.call("INCR", KEYS[1])
   return hits`;
 
 const caseOf = (connections: number): string =>
-  `scripts on ${visitors} keys, ${connections === 1 ? "one connection" : `${connections} connections`}`;
+  `scripts on ${visitors} keys: ${connections} connection${connections === 1 ? "" : "s"}`;
 
 /** The rate of scripts on one connection, beside that on many. */
 export const measureScripts: Part = async ({ rounds, durationMs }, figures) => {

@@ -17,7 +17,7 @@ export default defineConfig({
     },
   ],
   test: {
-    include: ["test/unit/**/*.test.ts"],
+    include: ["test/unit/**/*.test.ts", "test/conformance/session-stores.test.ts"],
     setupFiles: ["test/support/property-setup.ts"],
     // The cache goes by the file on disk, so it would mix up mutated and unmutated modules.
     fsModuleCache: false,

@@ -147,6 +147,13 @@ export const mutations: readonly SourceBreak[] = [
     to: "false ? read :",
   },
   {
+    name: "revoked-session-gets-a-new-id",
+    checker: "test/conformance/session-stores.test.ts",
+    file: "clients/typescript/session-stores/callback-store.ts",
+    from: "this.#lacksAny(read, existed ? entry?.value : undefined, session)",
+    to: "false",
+  },
+  {
     name: "seqlock-has-no-read-barrier",
     checker: "test/unit/sidecar/sessions/table/set-locks.memory-order.test.ts",
     file: "sidecar/sessions/table/set-locks.ts",

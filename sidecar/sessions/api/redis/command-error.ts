@@ -1,7 +1,7 @@
 /** A command may throw this in place of returning an error reply. The message is the reply's. */
 export class CommandError extends Error {}
 
-/** Ends a script that Redis would have run. It is not an error of Lua, so `pcall` cannot hide it. */
+/** Ends a script that Redis would have run. It is no error of Lua, so `pcall` cannot hide it. */
 export function refuseScript(reason: string): never {
   throw new CommandError(`ERR nothing was changed, because the script ${reason}`);
 }

@@ -84,7 +84,9 @@ end
 -- Redis has its own generator, which is lrand48, so a seed gives the same numbers everywhere.
 local state
 local function toInt(number) return (math.modf(number) + 2^31) % 2^32 - 2^31 end
-function math.randomseed(...) state = toInt(numberAt(1, "randomseed", ...)) % 2^32 * 2^16 + 0x330E end
+function math.randomseed(...)
+  state = toInt(numberAt(1, "randomseed", ...)) % 2^32 * 2^16 + 0x330E
+end
 function math.random(...)
   local high, low, count = math.floor(state / 2^24), state % 2^24, select("#", ...)
   state = (low * 0xECE66D + 11 + (low * 0x5DE + high * 0xECE66D) % 2^24 * 2^24) % 2^48
