@@ -10,7 +10,7 @@ import {
   truncateSync,
   writeSync,
 } from "node:fs";
-import { type FileHandle, open, readFile, rm } from "node:fs/promises";
+import { type FileHandle, open, readFile, rm, writeFile } from "node:fs/promises";
 
 export type LogFileHandle = Pick<
   FileHandle,
@@ -30,7 +30,8 @@ export interface LogFileSystem {
   closeSync(fd: number): void;
   open(path: string, flags?: "ax", mode?: number): Promise<LogFileHandle>;
   readFile(path: string): Promise<Buffer>;
-  rm(path: string): Promise<void>;
+  writeFile(path: string, bytes: Buffer, options: { readonly flush: boolean }): Promise<void>;
+  rm(path: string, options?: { readonly force: boolean }): Promise<void>;
 }
 
 export const nodeFileSystem: LogFileSystem = {
@@ -45,5 +46,6 @@ export const nodeFileSystem: LogFileSystem = {
   closeSync,
   open,
   readFile,
+  writeFile,
   rm,
 };

@@ -27,12 +27,19 @@
  * is refused if live entries would exceed a share of the capacity. The rest is for garbage and for
  * changes of existing items. A frame that deletes, and adds at most a header, is never refused.
  *
+ * **Lengths.** A segment that was cut short, or whose last frames are damaged, looks as if a power
+ * cut had torn it. So the file `queues.lengths` has one frame that says how much of each segment is
+ * synced. It is rewritten after the timer's sync and at the close. If it is lost or torn, recovery
+ * does without it.
+ *
  * **Invariants.**
  * - Replaying all segments in order gives the last written state of each item.
  * - Segments are deleted oldest first, so a tombstone or snapshot outlives the entries that it
  *   deletes.
  * - A segment is synced before the next one starts, so a power cut leaves no gap in the log.
  * - A segment is only deleted after the new copies of its live entries are synced.
+ * - `queues.lengths` on the disk names no byte that is not synced, and no deleted segment, unless
+ *   live entries were lost with it.
  * - Compaction checks that an entry is live and appends it under one lock, so it never overwrites a
  *   newer state.
  *
@@ -42,7 +49,10 @@
  * - The machine loses power: the writes of about the last second may be lost.
  * - A frame is torn or corrupt: recovery skips a frame with a wrong checksum, and stops reading a
  *   segment at an impossible length. It saves the segment as `NAME.unreadable`, logs an error, and
- *   truncates it after its last valid frame.
+ *   truncates it after its last valid frame. The log `isDamaged` unless a torn write explains that,
+ *   and so it is if a segment is missing or too short. Its replicas then count as incomplete.
+ * - Compaction cannot read live entries: it logs an error. The queues have them in memory, but the
+ *   next process finds the log damaged.
  * - A frame has an unknown version: the log is not opened, and so nothing is deleted.
  * - An append fails: the partial frame is truncated, or else the segment is sealed, and `write`
  *   rejects. A failed background sync makes the next write fail. The queue then refuses adds, and
@@ -55,7 +65,7 @@
  * Implementation of a Log-Structured File System", 1992; J. Sheehy, D. Smith, "Bitcask", 2010.
  */
 import { closeSync, openSync, readdirSync, readFileSync, readSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { Logger } from "../../../runtime/index.ts";
 import { UnknownFormatError } from "../../../runtime/pure/unknown-format.ts";
 import { type LogFileHandle, type LogFileSystem, nodeFileSystem } from "./log-file-system.ts";
@@ -87,6 +97,7 @@ const compactionShare = 0.9;
 /** The digits in a segment's file name. */
 const numberDigits = 8;
 const segmentName = /^queues\.\d{8}$/;
+const lengthsName = "queues.lengths";
 
 interface Changes {
   /** An item without bytes is deleted. */
@@ -98,6 +109,8 @@ interface Changes {
 interface Segment {
   readonly path: string;
   bytes: number;
+  /** What `queues.lengths` may say of it. */
+  syncedBytes: number;
 }
 
 interface ActiveSegment {
@@ -122,6 +135,8 @@ export class WriteAheadLog {
   readonly #index = new Map<string, Map<string, Location>>();
   /** Oldest first. */
   readonly #segments: Segment[] = [];
+  /** The segments that compaction has deleted although it could not read all live entries. */
+  readonly #lostSegments: Segment[] = [];
   #totalBytes = 0;
   #liveBytes = 0;
   #lastNumber: number;
@@ -132,6 +147,7 @@ export class WriteAheadLog {
    * Held for one frame. It is separate from `#writeLock`, because a write may wait for compaction.
    */
   readonly #appendLock = new Mutex();
+  readonly #lengthsLock = new Mutex();
   #compaction: Promise<void> | undefined;
   #isClosed = false;
   #reservedBytes = 0;
@@ -154,14 +170,15 @@ export class WriteAheadLog {
     const { bsize, blocks } = this.#fs.statfsSync(folder);
     this.#capacityBytes = Math.min(volumeBytes ?? Infinity, bsize * blocks) - headroomBytes;
     this.#maxSegmentBytes = Math.min(maxSegmentBytes, this.#capacityBytes / 8);
-    const names = this.#fs.readdirSync(folder).filter((name) => segmentName.test(name));
-    names.sort();
+    const all = this.#fs.readdirSync(folder);
+    const names = all.filter((name) => segmentName.test(name)).sort();
     this.#lastNumber = Number(names.at(-1)?.slice(-numberDigits) ?? 0);
     for (const name of names) this.#recover(join(folder, name), name === names.at(-1));
     this.#syncRecovered();
+    if (all.includes(lengthsName)) this.#checkLengths();
   }
 
-  /** Whether recovery has lost more than the end of the log, which a torn write explains. */
+  /** Whether it has lost more than the unsynced end of the log, which a torn write explains. */
   get isDamaged(): boolean {
     return this.#isDamaged;
   }
@@ -219,13 +236,14 @@ export class WriteAheadLog {
     await this.#writeLock.run(async () => {
       await this.#compaction;
       await this.#appendLock.run(() => this.#seal());
+      await this.#saveLengths(false).catch(() => undefined);
     });
     clearTimeout(this.#syncTimer);
   }
 
   #recover(path: string, isLast: boolean): void {
     const bytes = this.#fs.readFileSync(path);
-    const segment = { path, bytes: 0 };
+    const segment = { path, bytes: 0, syncedBytes: 0 };
     let lostBytes = bytes.length;
     for (const frame of decodeFrames(bytes)) {
       lostBytes -= frame.end - frame.start;
@@ -234,6 +252,7 @@ export class WriteAheadLog {
     }
     this.#segments.push(segment);
     this.#totalBytes += segment.bytes;
+    segment.syncedBytes = segment.bytes;
     if (lostBytes === 0) return;
     this.#isDamaged ||= !isLast || lostBytes > bytes.length - segment.bytes;
     // Even if only the tail is unreadable: a corrupt length looks just like a torn write.
@@ -241,6 +260,36 @@ export class WriteAheadLog {
     this.#fs.copyFileSync(path, aside);
     this.#logger.error({ aside, lostBytes }, "a part of a queue file cannot be read");
     this.#fs.truncateSync(path, segment.bytes);
+  }
+
+  #checkLengths(): void {
+    const [frame] = decodeFrames(this.#fs.readFileSync(join(this.#folder, lengthsName)));
+    const found = new Map(this.#segments.map(({ path, bytes }) => [basename(path), bytes]));
+    for (const { key: name, bytes = [] } of frame?.items ?? []) {
+      const lostBytes = Number(Buffer.from(bytes).toString()) - (found.get(name) ?? 0);
+      if (lostBytes <= 0) continue;
+      this.#isDamaged = true;
+      const path = join(this.#folder, name);
+      this.#logger.error({ path, lostBytes }, "a queue file is missing, or has lost its end");
+    }
+  }
+
+  /** @throws if the file may still have its former contents. */
+  async #saveLengths(flush: boolean): Promise<void> {
+    const path = join(this.#folder, lengthsName);
+    await this.#lengthsLock.run(async () => {
+      const items = [...this.#lostSegments, ...this.#segments].map((it) => ({
+        key: basename(it.path),
+        bytes: Buffer.from(String(it.syncedBytes)),
+        writtenAtMs: 0,
+      }));
+      if (items.length === 0) return;
+      const bytes = encodeFrame({ queue: "", isSnapshot: true, items });
+      // Compaction must work on a full volume.
+      await this.#fs
+        .writeFile(path, bytes, { flush })
+        .catch(() => this.#fs.rm(path, { force: true }));
+    });
   }
 
   /** The previous process may not have sealed its last segment, or recovery has truncated it. */
@@ -267,7 +316,7 @@ export class WriteAheadLog {
     this.#throwSyncError();
     await this.#appendLock.run(async () => {
       await this.#append(frame, bytes);
-      if (isSynced) await this.#active?.handle.datasync();
+      if (isSynced) await syncSegment(this.#active);
     });
     this.#compaction ??= this.#compact().finally(() => {
       this.#compaction = undefined;
@@ -295,11 +344,12 @@ export class WriteAheadLog {
     this.#syncTimer = undefined;
     this.#syncs += 1;
     try {
-      await this.#active?.handle.datasync();
+      await syncSegment(this.#active);
     } catch (cause) {
       this.#syncError = new Error("the disk did not save what was written", { cause });
     }
     this.#syncs -= 1;
+    if (!this.#isClosed) await this.#saveLengths(false).catch(() => undefined);
   };
 
   #throwSyncError(): void {
@@ -321,7 +371,7 @@ export class WriteAheadLog {
   async #startSegment(): Promise<ActiveSegment> {
     this.#lastNumber += 1;
     const name = `queues.${String(this.#lastNumber).padStart(numberDigits, "0")}`;
-    const segment = { path: join(this.#folder, name), bytes: 0 };
+    const segment = { path: join(this.#folder, name), bytes: 0, syncedBytes: 0 };
     const handle = await this.#fs.open(segment.path, "ax", 0o600);
     this.#segments.push(segment);
     return { segment, handle };
@@ -339,12 +389,12 @@ export class WriteAheadLog {
 
   /** Syncs and closes the active segment. */
   async #seal(): Promise<void> {
-    const handle = this.#active?.handle;
+    const active = this.#active;
     this.#active = undefined;
     try {
-      await handle?.datasync();
+      await syncSegment(active);
     } finally {
-      await handle?.close();
+      await active?.handle.close();
     }
   }
 
@@ -415,19 +465,50 @@ export class WriteAheadLog {
     const [oldest] = this.#segments;
     if (oldest === undefined) return;
     if (this.#active?.segment === oldest) await this.#appendLock.run(() => this.#seal());
+    let readBytes = 0;
     for (const frame of decodeFrames(await this.#fs.readFile(oldest.path))) {
+      readBytes += frame.end - frame.start;
       await this.#appendLock.run(async () => {
         const items = this.#liveEntries(oldest, frame);
         if (items.length > 0) await this.#append({ queue: frame.queue, isSnapshot: false, items });
       });
     }
-    await this.#appendLock.run(async () => this.#active?.handle.datasync());
+    await this.#appendLock.run(() => syncSegment(this.#active));
+    if (readBytes < oldest.bytes) this.#dropUnread(oldest);
+    oldest.syncedBytes = 0;
+    await this.#saveLengths(true);
     // A power cut could otherwise undo the previous deletion, but not this one.
     await this.#syncFolder();
     await this.#fs.rm(oldest.path);
     this.#segments.shift();
     this.#totalBytes -= oldest.bytes;
   }
+
+  /** Forgets the live entries that compaction has left in a segment. */
+  #dropUnread(segment: Segment): void {
+    let lostEntries = 0;
+    for (const entries of this.#index.values()) {
+      for (const [key, location] of entries) {
+        if (location.segment !== segment) continue;
+        entries.delete(key);
+        this.#liveBytes -= location.bytes;
+        lostEntries += 1;
+      }
+    }
+    if (lostEntries === 0) return;
+    this.#isDamaged = true;
+    this.#lostSegments.push({ ...segment, syncedBytes: segment.bytes });
+    const { path } = segment;
+    this.#logger.error({ path, lostEntries }, "a part of a queue file cannot be read");
+  }
+}
+
+async function syncSegment(active: ActiveSegment | undefined): Promise<void> {
+  if (active === undefined) return;
+  const { segment, handle } = active;
+  const { bytes } = segment;
+  await handle.datasync();
+  segment.syncedBytes = Math.max(segment.syncedBytes, bytes);
 }
 
 /**

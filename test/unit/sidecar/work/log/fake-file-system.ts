@@ -137,6 +137,12 @@ export class FakeFileSystem implements LogFileSystem {
     return this.#later(() => this.readFileSync(path));
   }
 
+  async writeFile(path: string, bytes: Buffer, { flush }: { flush: boolean }): Promise<void> {
+    await this.#later(() => this.#setFile(path, [...this.#versionsOf(path), Buffer.alloc(0)]));
+    await this.#later(() => this.#setFile(path, [...this.#versionsOf(path), bytes]));
+    if (flush) await this.#later(this.#startSync(path));
+  }
+
   rm(path: string): Promise<void> {
     return this.#later(() => {
       this.#change({ names: this.state.names.filter((name) => name !== basename(path)) });

@@ -17,7 +17,7 @@ test("a segment is written as the committed bytes", async () => {
   await log.write("mails", { items: [item("a"), item("b", [])], isSnapshot: false }, startMs + 2);
   await log.commit("größe/1", { items: [item("a", [5])], isSnapshot: false }, startMs + 3);
   await log.close();
-  expect(fs.readdirSync()).toEqual([name]);
+  expect(fs.readdirSync()).toEqual([name, "queues.lengths"]);
   expect(fs.readFileSync(name)).toEqual(goldenBytes("log-segment"));
 });
 
