@@ -51,6 +51,8 @@ export const problemCodes = [
   "RELIEF_PODS_SHARE_NODE",
   /** All relief pods of a SessionTier lost their sessions, or two nodes their last writes. */
   "SESSIONS_LOST",
+  /** The disk of a relief node is too slow, or its store was damaged in the last hour. */
+  "DISK_UNHEALTHY",
   /** The certificate of a node of `spillway run` expires within 30 days, or has expired. */
   "CERTIFICATE_ENDS",
   /** Two sidecars cannot connect, so a queue has fewer providers. */

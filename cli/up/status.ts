@@ -1,7 +1,12 @@
 /** Finds the run of a folder and queries its sidecars. */
 import { dirname } from "node:path";
 import { isLossShown } from "../../resources/index.ts";
-import { fetchReport, type SidecarEndpoint, type SidecarReport } from "../inspect/index.ts";
+import {
+  fetchDiskProblems,
+  fetchReport,
+  type SidecarEndpoint,
+  type SidecarReport,
+} from "../inspect/index.ts";
 import { type FolderStatus, folderStatus } from "./folder-status.ts";
 import { nameFolder } from "./folder-name.ts";
 import { bootId, isAlive } from "./state/leftovers.ts";
@@ -68,6 +73,7 @@ export async function runStatus(
         report,
         unready,
         tiersWithLoss: isRelief ? await tiersWithLoss(recorded) : [],
+        diskProblems: isRelief ? await fetchDiskProblems(localEndpoint(recorded)) : [],
       };
     }),
   );

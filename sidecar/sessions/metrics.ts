@@ -121,6 +121,12 @@ export const tierMetrics = declareMetrics("sidecar/sessions", {
     help: "The epoch in which this pod is in sync, or 0. A change of members waits until all have the same.",
     labels: tier,
   },
+  checkpointAge: {
+    kind: "gauge",
+    name: "spillway_relief_checkpoint_age_seconds",
+    help: "Age of the oldest write that a power cut of this pod would undo, or 0. Above 5, its disk is too slow. Absent without a disk.",
+    labels: tier,
+  },
   relayChannels: {
     kind: "gauge",
     name: "spillway_relay_channels",
@@ -150,12 +156,17 @@ export function collectTierMetrics(tiers: Tiers, metrics: Metrics): void {
   const lastCounts = new Map<string, Counts>();
   metrics.onCollect(refusalsCollector(tiers, handles.refusedCommands));
   metrics.onCollect(() => {
+    const { reliefStates } = tiers;
     for (const gauge of gauges) gauge.reset();
+    handles.checkpointAge.reset();
+    for (const { name, checkpointAgeMs: ageMs } of reliefStates) {
+      if (ageMs !== undefined) handles.checkpointAge.set({ tier: name }, ageMs / 1_000);
+    }
     handles.relayChannels.reset();
     for (const { name, forwardedChannels = 0 } of tiers.relayStates) {
       handles.relayChannels.set({ tier: name }, forwardedChannels);
     }
-    for (const { name, entries, capacity, syncedEpoch, stats } of tiers.reliefStates) {
+    for (const { name, entries, capacity, syncedEpoch, stats } of reliefStates) {
       handles.reliefSessions.set({ tier: name }, entries);
       handles.reliefCapacity.set({ tier: name }, capacity);
       handles.reliefWhole.set({ tier: name }, syncedEpoch === undefined ? 0 : 1);

@@ -20,7 +20,7 @@ import {
 import { isIntact } from "./store/flushed-file.ts";
 import type { SessionService, TierSessions } from "./session-service.ts";
 import type { TierView } from "./session-values.ts";
-import { storePathOf } from "./relief/store-path.ts";
+import { damagedSuffix, storePathOf } from "./relief/store-path.ts";
 import type { TierResource } from "./tier-state.ts";
 import type { Tiers } from "./tiers.ts";
 
@@ -183,7 +183,8 @@ export class RingTiers implements SessionService {
   /** A node that was removed must not keep sessions, or come back with outdated ones. */
   #deleteStore(tier: string): void {
     try {
-      for (const end of ["", "-lock"]) rmSync(this.#storeOf(tier) + end, { force: true });
+      for (const end of ["", "-lock", damagedSuffix])
+        rmSync(this.#storeOf(tier) + end, { force: true });
     } catch (err) {
       this.#components.logger.error(
         { err, tier },

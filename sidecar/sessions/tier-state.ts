@@ -43,6 +43,10 @@ export interface TierState {
   readonly hasLostWrites?: boolean;
   /** Only for a relief pod: why it refuses what another release has stored. */
   readonly unknownFormat?: string | undefined;
+  /** Only for a relief pod: its disk is too slow, or its store was damaged lately. A clause. */
+  readonly diskProblem?: string | undefined;
+  /** Only for a relief pod with a disk: the age of the oldest write that a power cut would undo. */
+  readonly checkpointAgeMs?: number | undefined;
   /** Only for a relay: the channels of fronts that it forwards. */
   readonly forwardedChannels?: number;
 }
@@ -60,6 +64,8 @@ export interface ReliefView {
   readonly problem: string | undefined;
   /** It found in the last hour that acknowledged writes may be lost. */
   readonly hasLostWrites: boolean;
+  /** Its disk is too slow, or its store was damaged lately. A clause. It may still be ready. */
+  readonly diskProblem: string | undefined;
 }
 
 /** The participants of a shared tier. */

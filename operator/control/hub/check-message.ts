@@ -93,6 +93,7 @@ export function checkReport(report: Report): Problem {
     ) ??
     firstProblem(tiers, (it) => resourceProblem("tiers", it.resource)) ??
     firstProblem(tiers, (it) => tooLong("tiers.unknown_format", it.unknownFormat, 256)) ??
+    firstProblem(tiers, (it) => tooLong("tiers.disk_problem", it.diskProblem, maxMessageLength)) ??
     tooMany("unreachable_nodes", report.unreachableNodes, 64) ??
     nodesProblem([
       ...report.unreachableNodes,

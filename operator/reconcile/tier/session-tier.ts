@@ -85,6 +85,7 @@ export const reconcileTier = createReconciler<
         missing.degraded ??
         relaysMissing(relays) ??
         writesLost(reliefPods ?? []) ??
+        diskUnhealthy(reliefPods ?? []) ??
         asExpected,
       ...(reliefPods !== undefined &&
         !usesValkey && { Redundant: redundancy(members, observed.failedMove) }),
@@ -214,6 +215,15 @@ function oldCaOf(
 function writesLost(reliefPods: readonly ReliefPod[]): ConditionValue | undefined {
   if (!reliefPods.some(({ stored }) => stored?.hasLostWrites)) return undefined;
   return { status: "True", reason: "WritesLost", message: formatWriteLoss("these sessions") };
+}
+
+function diskUnhealthy(reliefPods: readonly ReliefPod[]): ConditionValue | undefined {
+  const [problem] = reliefPods.flatMap(({ stored }) => stored?.diskProblem ?? []);
+  if (problem === undefined) return undefined;
+  const pods = reliefPods.flatMap(({ pod, stored }) =>
+    stored?.diskProblem === problem ? pod : [],
+  );
+  return { status: "True", reason: "DiskUnhealthy", message: `At ${pods.join(", ")}, ${problem}.` };
 }
 
 /** Missing relays never make a tier unready, because fronts can connect to the relief pods. */

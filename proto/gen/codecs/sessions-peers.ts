@@ -149,6 +149,8 @@ export function readPing(from: WireReader, end: number): pb.Ping {
 
 export function writePong(to: WireWriter, it: Init<pb.Pong>): number {
   const end = to.size;
+  if (it.isDiskStalled !== undefined && it.isDiskStalled !== false) to.bool(48, it.isDiskStalled);
+  if (it.isDiskSlow !== undefined && it.isDiskSlow !== false) to.bool(40, it.isDiskSlow);
   if (it.ad?.length) to.bytes(34, it.ad);
   if (it.growthBytes !== undefined && it.growthBytes !== 0) to.double(25, it.growthBytes);
   if (it.epochMs !== undefined && it.epochMs !== 0) to.double(17, it.epochMs);
@@ -157,13 +159,15 @@ export function writePong(to: WireWriter, it: Init<pb.Pong>): number {
 }
 
 export function readPong(from: WireReader, end: number): pb.Pong {
-  from.count(4);
-  const it: pb.Pong = { $typeName: "spillway.sessions.v1.Pong", sentAtMs: 0, epochMs: 0, growthBytes: 0, ad: noBytes };
+  from.count(6);
+  const it: pb.Pong = { $typeName: "spillway.sessions.v1.Pong", sentAtMs: 0, epochMs: 0, growthBytes: 0, ad: noBytes, isDiskSlow: false, isDiskStalled: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.sentAtMs = from.double(); break;
     case 17: it.epochMs = from.double(); break;
     case 25: it.growthBytes = from.double(); break;
     case 34: it.ad = from.bytes(); break;
+    case 40: it.isDiskSlow = from.bool(); break;
+    case 48: it.isDiskStalled = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

@@ -33,6 +33,17 @@ export const storageFull: Refused = {
   },
 };
 
+const disksTooSlow: Refused = {
+  ok: false,
+  refusal: {
+    code: "SESSIONS_AWAY",
+    detail:
+      "The disks of the SessionTier's relief pods cannot keep up with its writes. Nothing was " +
+      "changed. Try again later, and give the pods faster disks.",
+    retryAfterMs: 5_000,
+  },
+};
+
 /** The id is a key that has a hash. */
 export const notAString = refusal(
   "INVALID_ARGUMENT",
@@ -57,6 +68,7 @@ export function refusalOf(result: RouterResult, revoked: Refused): Refused {
     revoked,
     conflict: versionConflict,
     full: storageFull,
+    slow: disksTooSlow,
     hash: notAString,
     large: refusal("SESSION_TOO_LARGE", "The session does not fit into entrySizeBytes."),
   };

@@ -27,10 +27,10 @@ export interface StoreRequest {
 export type Loaded = { readonly record?: SessionRecord | undefined } | undefined;
 
 /**
- * The result of a write. After `rejected` and `full` nothing has been written, and nothing will be.
- * After `unknown` the record may be there, or may appear later.
+ * The result of a write. After `unknown` the record may be there, or may appear later. After the
+ * other failures nothing has been written, and nothing will be. `slow`: the disks are too slow.
  */
-export type Stored = "stored" | "rejected" | "full" | "unknown";
+export type Stored = "stored" | "rejected" | "full" | "slow" | "unknown";
 
 /** Receives the results of a backend. */
 export interface BackendClient {

@@ -119,11 +119,19 @@ export type CallResult =
     >)
   /**
    * Nothing was changed. `ended`: there is a tombstone, so no gateway is to be asked. `hash`: only
-   * a change may replace one. `large`: a change exceeds its limits.
+   * a change may replace one. `large`: a change exceeds its limits. `slow`: the disks lag.
    */
   | {
       readonly type: "refused";
-      readonly reason: "none" | "ended" | "revoked" | "conflict" | "full" | "hash" | "large";
+      readonly reason:
+        | "none"
+        | "ended"
+        | "revoked"
+        | "conflict"
+        | "full"
+        | "slow"
+        | "hash"
+        | "large";
     }
   | { readonly type: "keys"; readonly keys: readonly string[]; readonly next: string | undefined }
   | { readonly type: "scanned"; readonly page: Uint8Array }

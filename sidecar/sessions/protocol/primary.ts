@@ -382,5 +382,5 @@ function costOf(call: KeyCall): number {
 /** A call that has changed nothing that programs can see may be sent again. */
 function failureOf({ changes }: Plan, stored: Exclude<Stored, "stored">): CallResult {
   if (changes === "none" || stored === "rejected") return moved;
-  return stored === "full" ? { type: "refused", reason: "full" } : { type: "unknown" };
+  return stored === "unknown" ? { type: "unknown" } : { type: "refused", reason: stored };
 }

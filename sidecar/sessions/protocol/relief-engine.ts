@@ -119,7 +119,7 @@ export interface ReliefOptions
   extends OwnerComponents,
     PrimarySettings,
     Pick<PrimaryOptions, "epochMsOf" | "maxHeldKeys" | "sliceCalls">,
-    Pick<RingBackendOptions, "knowsTime" | "isFullFor"> {
+    Pick<RingBackendOptions, "knowsTime" | "isFullFor" | "disks"> {
   /** The partitions that are used, in ascending order. */
   readonly partitions: readonly number[];
   /** Whether an external server stores the records. `store` then stays empty. @default false */
@@ -180,6 +180,7 @@ export class ReliefEngine {
             client,
             owner: this.#owner,
             election: this.#election,
+            endTerms,
             send,
           });
   }

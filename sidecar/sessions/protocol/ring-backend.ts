@@ -1,5 +1,6 @@
 /** The backend whose records are stored by the relief pods themselves, with quorum calls. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
+import { compareStamps } from "../../../runtime/pure/stamp.ts";
 import {
   type CallOutcome,
   Coordinator,
@@ -9,7 +10,12 @@ import {
   type Owner,
   type RingRequest,
 } from "../ring/index.ts";
-import { partitionOf, type RecordStore, type SessionRecord } from "../store/records/index.ts";
+import {
+  type Entry,
+  partitionOf,
+  type RecordStore,
+  type SessionRecord,
+} from "../store/records/index.ts";
 import type {
   Backend,
   BackendClient,
@@ -20,6 +26,14 @@ import type {
 } from "./backend.ts";
 import type { Election } from "./election.ts";
 import type { CallResult, SearchCall } from "./messages.ts";
+
+/** The backpressure of the owners' disks (relief/disk-watch.ts). */
+export interface Disks {
+  /** Whether this pod should leave its partitions to the others. */
+  readonly givesWay: boolean;
+  /** Why an entry must not be written now. `isUrgent`: reads depend on it. */
+  refusalOf(entry: Entry, isUrgent: boolean): "rejected" | "slow" | undefined;
+}
 
 /** The dependencies of the ring's backend. */
 export interface RingBackendOptions {
@@ -35,6 +49,9 @@ export interface RingBackendOptions {
    * Infinity for a new record. @default they have space
    */
   readonly isFullFor?: ((key: string, moreBytes: number) => boolean) | undefined;
+  /** @default they keep up */
+  readonly disks?: Disks | undefined;
+  readonly endTerms: (nowMs: number) => void;
   readonly send: (to: NodeId, request: RingRequest) => void;
 }
 
@@ -65,11 +82,18 @@ export class RingBackend implements Backend {
   }
 
   store({ entry, term, over }: StoreRequest, nowMs: number): void {
-    const { owner, store, client, isFullFor } = this.#options;
+    const { owner, store, client, isFullFor, disks, endTerms } = this.#options;
     const [key, record] = entry;
     const moreBytes = growthOf(over, record);
     if (moreBytes > 0 && isFullFor?.(key, moreBytes) === true) {
       client.stored(key, "full", nowMs);
+      return;
+    }
+    const isSameVersion = over !== undefined && compareStamps(over.version, record.version) === 0;
+    const refusal = disks?.refusalOf(entry, isSameVersion);
+    if (refusal !== undefined) {
+      if (disks?.givesWay === true) endTerms(nowMs);
+      client.stored(key, refusal, nowMs);
       return;
     }
     const before = store.get(key);
@@ -116,7 +140,8 @@ export class RingBackend implements Backend {
    * A pod with a wrong clock would expire sessions early, so it does not lead.
    */
   termFloor(): number {
-    return this.#options.knowsTime?.() === false ? Infinity : 0;
+    const { knowsTime, disks } = this.#options;
+    return knowsTime?.() === false || disks?.givesWay === true ? Infinity : 0;
   }
 
   handle(input: BackendInput, nowMs: number): void {

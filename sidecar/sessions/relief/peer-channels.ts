@@ -6,8 +6,8 @@
  * request. It can therefore never reach a later process, whose requests have the same numbers.
  *
  * Pongs carry the facts that the engine does not know: the other pod's wall clock, the free space
- * in its store, and the record layouts that it can read. A ping travels with every second
- * heartbeat, so it wakes no process.
+ * in its store, the state of its disk, and the record layouts that it can read. A ping travels with
+ * every second heartbeat, so it wakes no process.
  */
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { ChannelId, ChannelHandler } from "../../peers/channels.ts";
@@ -35,7 +35,7 @@ export interface PeerChannelsClient {
   /** @param channel Carries the response. */
   readonly onMessage: (from: NodeId, message: PeerMessage, channel: PeerChannel) => void;
   readonly onPong: (from: NodeId, pong: Pong) => void;
-  readonly ownState: () => Pick<Pong, "epochMs" | "growthBytes" | "ad">;
+  readonly ownState: () => Omit<Pong, "type" | "sentAtMs">;
   /** A channel to the member was lost. Its next process may be of another release. */
   readonly onLost: (member: NodeId) => void;
   /** The layout in which records are sent now. */

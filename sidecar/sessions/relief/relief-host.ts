@@ -12,7 +12,7 @@ import { BatchPump } from "../../../runtime/engine/batch-pump.ts";
 import type { ChannelId, ChannelHandler, Channels } from "../../peers/channels.ts";
 import type { ReconnectingChannelComponents, NamedChannels } from "../../peers/named-channels.ts";
 import { type Epoch, isMajority, membersOf, type OwnerState, ringOf } from "../ring/index.ts";
-import { partitionCount, partitionOf } from "../store/records/index.ts";
+import { type Entry, partitionCount, partitionOf } from "../store/records/index.ts";
 import { MemberChannels } from "../membership/member-channels.ts";
 import { AgreedClock } from "../store/agreed-clock.ts";
 import { recordLayouts } from "../store/record-bytes.ts";
@@ -39,6 +39,7 @@ import {
   encodeReliefMessages,
   estimateReliefBytes,
 } from "../wire/channel-codec.ts";
+import { DiskWatch } from "./disk-watch.ts";
 import { LayoutNegotiation } from "./layout-negotiation.ts";
 import { EventListeners } from "../event-listeners.ts";
 import { ExternalStore } from "./external-store.ts";
@@ -113,6 +114,7 @@ export class ReliefHost {
   #serverProblem: string | undefined = "its server could not be reached yet";
   /** The last pong of each member. */
   readonly #pongs = new Map<NodeId, Pong>();
+  readonly #disks: DiskWatch;
   readonly #layouts = new LayoutNegotiation(recordLayouts);
   readonly #cancelTimers = new Map<string, () => void>();
   readonly #listeners: EventListeners;
@@ -133,6 +135,7 @@ export class ReliefHost {
     this.#listeners = listenersOf(tier.name, components);
     this.#agreedClock = new AgreedClock(wallClock, clock);
     this.#server = this.#openServer();
+    this.#disks = this.#newDiskWatch();
     this.#engine = new ReliefEngine(
       {
         self,
@@ -150,6 +153,7 @@ export class ReliefHost {
         epochMsOf: () => (this.#server?.clock ?? this.#agreedClock).nowEpochMs(),
         knowsTime: () => this.#server?.clock !== undefined || this.#knowsTime,
         isFullFor: (key, moreBytes) => this.#isFullFor(key, moreBytes),
+        disks: this.#disks,
       },
       clock.nowMs(),
     );
@@ -196,6 +200,11 @@ export class ReliefHost {
   /** Why the tier's external server cannot be used, as one clause. */
   get serverProblem(): string | undefined {
     return this.#server && this.#serverProblem;
+  }
+
+  /** What is wrong with this pod's disk, as one clause. */
+  get diskProblem(): string | undefined {
+    return this.#disks.problem;
   }
 
   /** Why the members cannot read each other's records. */
@@ -291,6 +300,13 @@ export class ReliefHost {
     };
     const options = { tier, hashSeed: participants.hashSeed, onStatus };
     return store && new ExternalStore(store, options, this.#components);
+  }
+
+  #newDiskWatch(): DiskWatch {
+    const { self, file } = this.#options;
+    const { clock } = this.#components;
+    const ownersOf = (key: string) => ringOf(this.#engine.epoch).ownersOf(partitionOf(key)).current;
+    return new DiskWatch({ self, file, clock, ownersOf, members: this.#pongs });
   }
 
   #newScanner(): Scanner {
@@ -442,7 +458,8 @@ export class ReliefHost {
 
   #ownState(): Omit<Pong, "type" | "sentAtMs"> {
     const epochMs = this.#components.wallClock.nowEpochMs();
-    return { epochMs, growthBytes: this.#options.file.growthBytes, ad: this.#layouts.ad };
+    const { growthBytes } = this.#options.file;
+    return { epochMs, growthBytes, ad: this.#layouts.ad, ...this.#disks.state };
   }
 
   #observeSelf(): void {
@@ -467,16 +484,18 @@ export class ReliefHost {
   }
 
   /**
-   * A message whose records do not fit is dropped, so that nothing is acknowledged without being
-   * stored.
+   * A message whose records do not fit, or would wait for the disk, is dropped, so that nothing is
+   * acknowledged without being stored.
    */
   #fits(message: PeerMessage): boolean {
     const { file } = this.#options;
+    const fit = (all: readonly Entry[]): boolean =>
+      all.length === 0 || (file.hasSpaceFor(all) && file.keepsUpWith(all, true));
     if (message.type === "request" && message.request.type === "write") {
-      return file.hasSpaceFor([message.request.entry]);
+      return fit([message.request.entry]);
     }
     if (message.type !== "response" || message.response.type !== "copied") return true;
-    return file.hasSpaceFor(message.response.entries);
+    return fit(message.response.entries);
   }
 
   /** Deletes expired records, and those that other pods own now. Returns the pause in ms. */

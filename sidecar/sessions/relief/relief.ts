@@ -1,11 +1,20 @@
 /** This node as a relief pod of one tier: its file, its host and its health. */
-import { mkdirSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  truncateSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import type { Health } from "../../../runtime/index.ts";
 import { UnknownFormatError } from "../../../runtime/pure/unknown-format.ts";
 import type { OwnerState } from "../ring/index.ts";
-import { RecordFile } from "../store/record-file.ts";
-import { storePathOf } from "./store-path.ts";
+import { DamagedFileError } from "../store/checked-table.ts";
+import { prepareFile, RecordFile } from "../store/record-file.ts";
+import { damagedSuffix, storePathOf } from "./store-path.ts";
 import {
   type ReliefView,
   memberAt,
@@ -30,16 +39,21 @@ export interface ReliefComponents extends ReliefHostComponents {
 const checkMs = { healthy: 1_000, unhealthy: 250 } as const;
 /** The delay of a restart after a failure. */
 const restartMs = 1_000;
-/** A loss of writes is reported for this long. */
+/** A loss of writes and a damaged store are reported for this long. */
 const lossShownMs = 3_600_000;
 
-/** Keeps a host running for a tier, and starts another after a failure. */
+/**
+ * Keeps a host running for a tier, and starts another after a failure. A damaged file is set aside,
+ * so the next host has a new store, which copies from the other owners (ring/owner.ts).
+ */
 export class Relief {
   readonly #location: ReliefLocation;
   readonly #components: ReliefComponents;
   #tier: SharedTierResource;
   /** Undefined after a failure, until the next start. */
   #running: { readonly host: ReliefHost; readonly file: RecordFile<OwnerState> } | undefined;
+  /** The remaining steps of the file's check, which comes before a start. */
+  #preparing: Generator<void, void> | undefined;
   /** When the next start is due. Infinity: none is. */
   #restartAtMs = Infinity;
   #closingFile: Promise<unknown> = Promise.resolve();
@@ -47,6 +61,9 @@ export class Relief {
   /** Why the file is refused. It is not opened again then. */
   #refusal: string | undefined;
   #lossAtMs = -Infinity;
+  /** When a damaged file was set aside, or was found there. Undefined once it is deleted. */
+  #damageAtMs: number | undefined;
+  #wasDiskSlow = false;
   #cancelCheck: () => void = () => undefined;
 
   /** @throws if the file or the external store cannot be opened. */
@@ -54,10 +71,11 @@ export class Relief {
     this.#tier = tier;
     this.#location = location;
     this.#components = components;
+    if (existsSync(this.#path + damagedSuffix)) this.#damageAtMs = components.clock.nowMs();
     try {
       this.#start();
     } catch (error) {
-      if (!(error instanceof UnknownFormatError)) throw error;
+      if (!(error instanceof UnknownFormatError || error instanceof DamagedFileError)) throw error;
       this.#fail(error);
     }
     this.#check();
@@ -80,6 +98,8 @@ export class Relief {
       stats: host?.stats,
       hasLostWrites: this.#hasLostWrites,
       unknownFormat: this.#unknownFormat,
+      diskProblem: this.#diskProblem,
+      checkpointAgeMs: file?.checkpointAgeMs,
     };
     return { name: this.#tier.name, ...stored, hits: 0, misses: 0, evictions: 0 };
   }
@@ -90,8 +110,8 @@ export class Relief {
     const { entries: records, capacity } =
       (host?.hasServer === false ? file?.stats : undefined) ?? {};
     const members = participants.epoch.members.length;
-    const hasLostWrites = this.#hasLostWrites;
-    return { tier, members, records, capacity, problem: this.#problem, hasLostWrites };
+    const warnings = { hasLostWrites: this.#hasLostWrites, diskProblem: this.#diskProblem };
+    return { tier, members, records, capacity, problem: this.#problem, ...warnings };
   }
 
   /** Hands its partitions over to the other pods. */
@@ -108,12 +128,23 @@ export class Relief {
     this.#components.health.set(`relief ${this.#tier.name}`, undefined);
   }
 
+  get #path(): string {
+    return storePathOf(this.#location.stateFolder, this.#tier.name);
+  }
+
+  /** Takes one step of the file's check, and starts a host after the last. */
   #start(): void {
-    const { nodeId, stateFolder } = this.#location;
-    const tier = this.#tier;
-    const path = storePathOf(stateFolder, tier.name);
+    const { nodeId } = this.#location;
+    const { clock } = this.#components;
+    const [tier, path] = [this.#tier, this.#path];
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    const file = new RecordFile<OwnerState>(path, { pod: nodeId });
+    this.#preparing ??= prepareFile(path, { pod: nodeId });
+    if (this.#preparing.next().done !== true) {
+      this.#restartAtMs = clock.nowMs();
+      return;
+    }
+    this.#preparing = undefined;
+    const file = new RecordFile<OwnerState>(path, { pod: nodeId, clock });
     // Deferred, because it may be called before the constructor has returned.
     const onFailure = (error: unknown): void => queueMicrotask(() => this.#fail(error));
     const options = {
@@ -133,6 +164,8 @@ export class Relief {
   }
 
   #stop(): void {
+    this.#preparing?.return();
+    this.#preparing = undefined;
     const running = this.#running;
     this.#running = undefined;
     if (running === undefined) return;
@@ -143,15 +176,40 @@ export class Relief {
     const { logger, clock } = this.#components;
     const tier = this.#tier.name;
     if (error instanceof UnknownFormatError) this.#refusal = error.message;
-    const fate = this.#refusal === undefined ? "failed, and is opened again" : "is refused";
-    logger.error({ err: error, tier }, `the store of a SessionTier ${fate}`);
+    logger.error({ err: error, tier }, `the store of a SessionTier ${fateOf(error)}`);
     this.#stop();
     this.#reportHealth();
     this.#closingFile = this.#closingFile
       .catch((err: unknown) => logger.error({ err, tier }, "the store cannot be closed"))
       .then(() => {
         if (this.#refusal === undefined) this.#restartAtMs = clock.nowMs() + restartMs;
-      });
+        if (error instanceof DamagedFileError) this.#setAside();
+      })
+      .catch((err: unknown) => logger.error({ err, tier }, "the store cannot be set aside"));
+  }
+
+  #setAside(): void {
+    const aside = this.#path + damagedSuffix;
+    renameSync(this.#path, aside);
+    this.#damageAtMs = this.#components.clock.nowMs();
+    // The new store needs the space. An empty file still tells the next process of the damage.
+    const { bavail, bsize } = statfsSync(aside);
+    if (bavail * bsize < 2 * statSync(aside).size) truncateSync(aside);
+  }
+
+  #reviewDisk(): void {
+    const { clock, logger } = this.#components;
+    const [tier, reason] = [this.#tier.name, this.#running?.host.diskProblem];
+    if (reason !== undefined && !this.#wasDiskSlow) logger.warn({ tier, reason }, "a disk is slow");
+    this.#wasDiskSlow = reason !== undefined;
+    if (clock.nowMs() - (this.#damageAtMs ?? Infinity) < lossShownMs) return;
+    this.#damageAtMs = undefined;
+    try {
+      // It has the values of sessions that end meanwhile.
+      rmSync(this.#path + damagedSuffix, { force: true });
+    } catch (err) {
+      logger.error({ err, tier }, "cannot delete a damaged store");
+    }
   }
 
   #check(): void {
@@ -171,8 +229,10 @@ export class Relief {
       logger.error({ tier: this.#tier.name }, message);
       this.#lossAtMs = lossAtMs;
     }
+    this.#reviewDisk();
     const pauseMs = this.#reportHealth() ? checkMs.healthy : checkMs.unhealthy;
-    this.#cancelCheck = timers.after(pauseMs, () => this.#check());
+    const isPreparing = this.#preparing !== undefined && !this.#isLeaving;
+    this.#cancelCheck = timers.after(isPreparing ? 0 : pauseMs, () => this.#check());
   }
 
   /** @returns whether the pod is healthy. */
@@ -186,6 +246,15 @@ export class Relief {
     return this.#components.clock.nowMs() - this.#lossAtMs < lossShownMs;
   }
 
+  get #diskProblem(): string | undefined {
+    const damage =
+      "the file with its sessions was damaged in the last hour. It was set aside, and the " +
+      "sessions are copied from the other relief pods, if there are any. Check its disk";
+    const slowness = this.#running?.host.diskProblem;
+    if (this.#damageAtMs === undefined) return slowness;
+    return slowness === undefined ? damage : `${damage}. Also, ${slowness}`;
+  }
+
   get #unknownFormat(): string | undefined {
     return this.#refusal ?? this.#running?.host.unknownFormat;
   }
@@ -193,6 +262,7 @@ export class Relief {
   get #problem(): string | undefined {
     const host = this.#running?.host;
     if (this.#unknownFormat !== undefined) return this.#unknownFormat;
+    if (this.#preparing !== undefined) return "the file with its sessions is being checked";
     if (host === undefined) return "the file with its sessions cannot be used. The log says why";
     if (host.isReplaced)
       return "another pod has replaced this one. Delete this pod. Without Kubernetes, stop this node, empty its folder, and start it";
@@ -203,4 +273,9 @@ export class Relief {
     if (host.stats.partitionsWithoutPrimary === 0) return undefined;
     return "its sessions have no primary, because too few relief pods are in sync and reach each other";
   }
+}
+
+function fateOf(error: unknown): string {
+  if (error instanceof DamagedFileError) return "is damaged, and is set aside";
+  return error instanceof UnknownFormatError ? "is refused" : "failed, and is opened again";
 }

@@ -4,3 +4,6 @@ import { join } from "node:path";
 export function storePathOf(stateFolder: string, tier: string): string {
   return join(stateFolder, "sessions", `${tier}.mdb`);
 }
+
+/** The end of the path to which a damaged store is moved. */
+export const damagedSuffix = ".damaged";

@@ -18,7 +18,8 @@
  * **Recovery.** `FILE.state` names the boot and the pod that use the file, or says `flushed` after
  * a clean close. Any other content means a power cut, or a volume that was restored from a
  * snapshot. The saved meta pages are then written back, which undoes all later commits, and the
- * owner counts as a new store (ring/owner.ts). A file without a checkpoint is deleted.
+ * owner counts as a new store (ring/owner.ts). A file without a checkpoint is deleted. Meta pages
+ * that have changed since a clean close are damaged, and are written back too.
  *
  * **Versions.** `FILE.format` has the version of all these files. It is read before any is changed.
  *
@@ -42,10 +43,11 @@ import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { crc32 } from "node:zlib";
 import type { RootDatabase } from "lmdb";
+import type { Clock } from "../../../runtime/pure/ports.ts";
 import { UnknownFormatError } from "../../../runtime/pure/unknown-format.ts";
 
 /** Raise it when the files, the databases in them or the saved state change. */
-const formatVersion = 1;
+const formatVersion = 2;
 /** The size of LMDB's pages, on every host. */
 export const pageBytes = 4_096;
 /** A slot has a CRC-32 of the rest, a sequence number at 8, and the meta pages in its end. */
@@ -76,13 +78,16 @@ export function recoverFile(file: string, { boot, pod }: FileUser, onRollback: (
   else if (format !== String(formatVersion)) {
     throw new UnknownFormatError("the file with its sessions", format.slice(0, 9), [formatVersion]);
   }
-  if (!isIntact(file, pod, boot)) {
+  const state = textOf(`${file}.state`);
+  const slot = existsSync(file) ? newestSlotOf(file) : undefined;
+  const hasChanged = state === flushed && slot?.metaPages.equals(metaPagesOf(file)) === false;
+  if (hasChanged || !isIntact(file, pod, boot)) {
     onRollback();
-    const slot = existsSync(file) ? newestSlotOf(file) : undefined;
     if (slot !== undefined) writeFileSync(file, slot.metaPages, { flag: "r+", flush: true });
     else for (const it of [`${file}.checkpoint`, file]) rmSync(it, { force: true });
   }
-  writeFileSync(`${file}.state`, `${boot} ${pod}`, { flush: true });
+  const inUse = `${boot} ${pod}`;
+  if (state !== inUse) writeFileSync(`${file}.state`, inUse, { flush: true });
 }
 
 /** Whether the file exists, and has all its commits. */
@@ -99,6 +104,15 @@ function textOf(path: string): string {
   return existsSync(path) ? readFileSync(path, "utf8") : "";
 }
 
+function metaPagesOf(file: string): Buffer {
+  const [fd, bytes] = [openSync(file, "r"), Buffer.alloc(2 * pageBytes)];
+  try {
+    return bytes.subarray(0, readSync(fd, bytes));
+  } finally {
+    closeSync(fd);
+  }
+}
+
 function newestSlotOf(file: string) {
   if (!existsSync(`${file}.checkpoint`)) return undefined;
   const bytes = readFileSync(`${file}.checkpoint`);
@@ -113,6 +127,8 @@ interface Snapshot {
   readonly slot: Buffer;
   readonly pin: { done(): void };
   readonly position: number;
+  /** The time of its first commit that no earlier snapshot has. */
+  readonly changedAtMs: number | undefined;
 }
 
 /** The checkpoints of an open file. A *position* is any number that grows with its commits. */
@@ -122,6 +138,7 @@ export class Checkpoints {
   /** After a failed flush the kernel may have dropped pages, so no later checkpoint counts. */
   failure: { readonly error: unknown } | undefined;
   readonly #root: Pick<RootDatabase, "useReadTransaction">;
+  readonly #clock: Clock;
   readonly #data: number;
   readonly #slots: number;
   #sequence: number;
@@ -129,10 +146,13 @@ export class Checkpoints {
   /** The snapshot that is being flushed, unless `take` has overtaken it. */
   #flushing: Snapshot | undefined;
   #background: Promise<void> | undefined;
+  /** The time of the first commit after the last snapshot. */
+  #changedAtMs: number | undefined;
 
   /** Takes a checkpoint, because the pin of the previous process is gone. Write nothing before. */
-  constructor(file: string, root: Pick<RootDatabase, "useReadTransaction">) {
+  constructor(file: string, root: Pick<RootDatabase, "useReadTransaction">, clock: Clock) {
     this.#root = root;
+    this.#clock = clock;
     this.#sequence = newestSlotOf(file)?.sequence ?? 0;
     this.#data = openSync(file, "r");
     this.#slots = openSync(`${file}.checkpoint`, constants.O_CREAT | constants.O_RDWR, 0o600);
@@ -150,9 +170,24 @@ export class Checkpoints {
     }
   }
 
+  /** The age of the oldest commit that a power cut would undo. 0 if there is none. */
+  get ageMs(): number {
+    const nowMs = this.#clock.nowMs();
+    return nowMs - (this.#flushing?.changedAtMs ?? this.#changedAtMs ?? nowMs);
+  }
+
+  get isRunning(): boolean {
+    return this.#background !== undefined;
+  }
+
+  /** Call it after each commit. */
+  committed(): void {
+    this.#changedAtMs ??= this.#clock.nowMs();
+  }
+
   /** Begins a checkpoint in the background, unless one is running. An error sets `failure`. */
   begin(position: number): void {
-    if (this.#background !== undefined || this.failure !== undefined) return;
+    if (this.isRunning || this.failure !== undefined) return;
     this.#flushing = this.#snapshot(position);
     this.#background = this.#flush(this.#flushing)
       .catch((error: unknown) => void (this.failure ??= { error }))
@@ -195,7 +230,9 @@ export class Checkpoints {
     readSync(this.#data, slot, pageBytes, 2 * pageBytes, 0);
     slot.writeDoubleLE(this.#sequence + 1, 8);
     slot.writeUInt32LE(crc32(slot.subarray(4)));
-    return { slot, pin: this.#root.useReadTransaction(), position };
+    const changedAtMs = this.#changedAtMs;
+    this.#changedAtMs = undefined;
+    return { slot, pin: this.#root.useReadTransaction(), position, changedAtMs };
   }
 
   #writeSlot({ slot }: Snapshot): void {

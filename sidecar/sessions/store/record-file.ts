@@ -4,8 +4,13 @@
  *
  * Writes are buffered until `commit`, so that a tick of the event loop costs one transaction, and a
  * tick that only reads costs none. Reads see the buffer. transactions.ts explains how changes fit
- * into a full volume, and flushed-file.ts what a power cut leaves.
+ * into a full volume, flushed-file.ts what a power cut leaves, and checked-table.ts how damage is
+ * found.
  */
+import { realClock } from "../../../runtime/index.ts";
+import type { Clock } from "../../../runtime/pure/ports.ts";
+import type { CheckedTable } from "./checked-table.ts";
+import { checkFile } from "./file-check.ts";
 import { bootId, type FileUser, pageBytes, recoverFile } from "./flushed-file.ts";
 import {
   checkLayout,
@@ -27,7 +32,7 @@ import {
   type TermStore,
 } from "./records/index.ts";
 import { distrustState, SavedState } from "./saved-state.ts";
-import { statsOf, type Table, Transactions } from "./transactions.ts";
+import { Transactions } from "./transactions.ts";
 import {
   chunkedEntry,
   maxInlineBytes,
@@ -53,6 +58,7 @@ const copyShare = 0.4;
 const recordHeadBytes = 256;
 /** So many primaries write to one store. */
 const writerCount = 3;
+const maxAbsentKeys = 4_096;
 
 /** The index entries and the value size of a key's committed record. */
 interface Stored {
@@ -61,6 +67,8 @@ interface Stored {
   readonly valueBytes: number;
 }
 
+const notStored: Stored = { indexed: [], valueBytes: 0 };
+
 /** Without a record, the key is deleted. */
 type Change = readonly [key: string, record: SessionRecord | undefined, stored: Stored];
 
@@ -68,6 +76,18 @@ type Change = readonly [key: string, record: SessionRecord | undefined, stored: 
 export interface RecordFileOptions extends Partial<FileUser> {
   /** Whether the volume survives a power cut. @default it does, unless it is a tmpfs */
   readonly isOnDisk?: boolean;
+  /** It measures the age of checkpoints. @default the real one */
+  readonly clock?: Clock;
+}
+
+/**
+ * Recovers and checks a file, in steps. Run it to its end before the file is opened.
+ * @throws {DamagedFileError}, {UnknownFormatError} and the file system's errors.
+ */
+export function* prepareFile(file: string, options: RecordFileOptions): Generator<void, void> {
+  const { boot = bootId(), pod = "" } = options;
+  recoverFile(file, { boot, pod }, () => distrustState(file));
+  yield* checkFile(file);
 }
 
 /** The store of one owner. `State` is what that owner saves beside its records. */
@@ -79,12 +99,16 @@ export class RecordFile<State> implements RecordStore {
   maxValueBytes = 0;
   readonly #file: string;
   readonly #transactions: Transactions;
-  readonly #records: Table;
-  readonly #chunks: Table;
+  readonly #records: CheckedTable;
+  readonly #chunks: CheckedTable;
   /** The tag index. Its keys are tag, partition and key, and its values are empty. */
-  readonly #tagIndex: Table;
-  readonly #termDb: Table;
+  readonly #tagIndex: CheckedTable;
+  readonly #termDb: CheckedTable;
   readonly #pending = new Map<string, Change>();
+  /** The cost of the pending records. */
+  #pendingBytes = 0;
+  /** Keys that were found absent lately. A new key is looked up often, and a miss is dear. */
+  readonly #absent = new Set<string>();
   readonly #pendingTerms = new Map<number, number>();
   readonly #state: SavedState<State>;
   /** The error of the first commit that failed, or of the first record of an unknown layout. */
@@ -94,7 +118,7 @@ export class RecordFile<State> implements RecordStore {
   #grownBytes = 0;
   #purgedBeforeMs = 0;
   /** Where `purgeExpired` continues. */
-  #purgeCursor: Buffer = emptyValue;
+  #purgeCursor: Buffer | undefined;
   /** The earliest `sweepDueMs` of the records scanned or written in this pass, and in the last. */
   #dueMs = { thisPass: Infinity, lastPass: -Infinity };
 
@@ -102,17 +126,18 @@ export class RecordFile<State> implements RecordStore {
    * @param file Is created if it is missing. Its folder must exist.
    * @throws {UnknownFormatError} and LMDB's errors.
    */
-  constructor(file: string, { boot = bootId(), pod = "", isOnDisk }: RecordFileOptions = {}) {
+  constructor(file: string, options: RecordFileOptions = {}) {
+    const { boot = bootId(), pod = "", isOnDisk, clock = realClock } = options;
     this.#file = file;
     recoverFile(file, { boot, pod }, () => distrustState(file));
-    this.#transactions = new Transactions(file, isOnDisk);
+    this.#transactions = new Transactions(file, clock, isOnDisk);
     this.#records = this.#transactions.openTable("records");
     this.#chunks = this.#transactions.openTable("chunks");
     this.#tagIndex = this.#transactions.openTable("tagged");
     this.#termDb = this.#transactions.openTable("terms");
     this.#state = new SavedState(this.#transactions, file, boot);
     const all = new Map<number, number>();
-    for (const { key, value } of this.#termDb.getRange()) {
+    for (const { key, value } of this.#termDb.from()) {
       all.set(key.readUInt16BE(), value.readDoubleLE());
     }
     this.terms = {
@@ -129,17 +154,24 @@ export class RecordFile<State> implements RecordStore {
     return this.#state;
   }
 
-  /** @throws {UnknownFormatError} like all methods that read records. */
+  /** @throws {DamagedFileError} and {UnknownFormatError}, like all methods that read records. */
   get(key: string): SessionRecord | undefined {
     const pending = this.#pending.get(key);
     if (pending !== undefined) return pending[1];
+    if (this.#absent.has(key)) return undefined;
     const dbKey = dbKeyOf(key);
-    const entry = this.#records.getBinary(dbKey);
-    return entry && this.#read(dbKey, entry);
+    const entry = this.#records.get(dbKey);
+    if (entry !== undefined) return this.#read(dbKey, entry);
+    if (this.#absent.size >= maxAbsentKeys) this.#absent.clear();
+    this.#absent.add(key);
+    return undefined;
   }
 
   put([key, record]: Entry, replaced: SessionRecord | undefined): void {
-    this.#pending.set(key, [key, record, this.#pending.get(key)?.[2] ?? storedOf(replaced)]);
+    const change: Change = [key, record, this.#pending.get(key)?.[2] ?? storedOf(replaced)];
+    this.#pending.set(key, change);
+    this.#absent.delete(key);
+    this.#pendingBytes += costOf(change);
     this.#grownBytes += growthOf(replaced, record);
   }
 
@@ -147,7 +179,7 @@ export class RecordFile<State> implements RecordStore {
    * Writes the terms, the records and the state that were set since the last commit, in this order.
    * @throws LMDB's errors. Only some of them may have been written then, and the rest is lost.
    *   Every later commit fails too, because the owner believes that it has what was lost. So does
-   *   one after a failed checkpoint, and after a record of an unknown layout.
+   *   one after a failed checkpoint, after damage, and after a record of an unknown layout.
    */
   commit(): void {
     const failure = this.#failure ?? this.#transactions.failure;
@@ -159,6 +191,21 @@ export class RecordFile<State> implements RecordStore {
   /** Begins to flush what has been committed, so that it survives a power cut. */
   checkpoint(): void {
     this.#transactions.checkpoint();
+  }
+
+  /** The age of the oldest commit that a power cut would undo. Undefined without a disk. */
+  get checkpointAgeMs(): number | undefined {
+    return this.#transactions.checkpointAgeMs;
+  }
+
+  /**
+   * Whether the disk keeps up well enough for these entries. Put them only then, or `commit` may
+   * have to wait for it.
+   * @param isUrgent They may use a reserve.
+   */
+  keepsUpWith(entries: readonly Entry[], isUrgent: boolean): boolean {
+    const costBytes = entries.reduce((sum, [key, it]) => sum + costOf([key, it, notStored]), 0);
+    return this.#transactions.canTake(costBytes, this.#pendingBytes, isUrgent);
   }
 
   /** Writes the terms and the records. */
@@ -177,13 +224,14 @@ export class RecordFile<State> implements RecordStore {
     const [terms, changes] = [[...this.#pendingTerms], [...this.#pending.values()]];
     this.#pendingTerms.clear();
     this.#pending.clear();
+    this.#pendingBytes = 0;
     // The terms of all partitions have about ten pages.
     this.#transactions.commit(
       terms.length > 0 ? [terms] : [],
       () => 3 * pathBytes,
       (all) => {
         for (const [partition, term] of all) {
-          this.#termDb.putSync(partitionBytes(partition), encodeTerm(term));
+          this.#termDb.put(partitionBytes(partition), encodeTerm(term));
         }
       },
     );
@@ -202,30 +250,29 @@ export class RecordFile<State> implements RecordStore {
     const dbKey = dbKeyOf(key);
     const tags = indexedTagsOf(record);
     for (const tag of indexed) {
-      if (!tags.includes(tag)) this.#tagIndex.removeSync(indexKeyOf(tag, dbKey));
+      if (!tags.includes(tag)) this.#tagIndex.remove(indexKeyOf(tag, dbKey));
     }
     for (const tag of tags) {
-      if (!indexed.includes(tag)) this.#tagIndex.putSync(indexKeyOf(tag, dbKey), emptyValue);
+      if (!indexed.includes(tag)) this.#tagIndex.put(indexKeyOf(tag, dbKey), emptyValue);
     }
     const value = record?.value ?? emptyValue;
     const chunked = value.length > maxInlineBytes ? value : emptyValue;
     writeChunks(this.#chunks, dbKey, chunked, valueBytes > maxInlineBytes ? valueBytes : 0);
     // LMDB merges pages only after a deletion. Without one, a tombstone would free nothing.
-    if (record === undefined || 2 * value.length < valueBytes) this.#records.removeSync(dbKey);
+    if (record === undefined || 2 * value.length < valueBytes) this.#records.remove(dbKey);
     if (record === undefined) return;
     this.#dueMs.thisPass = Math.min(this.#dueMs.thisPass, sweepDueMs(record));
     const isInline = chunked === emptyValue;
     const bytes = encodeRecord(isInline ? record : { ...record, value: emptyValue }, this.layout);
-    this.#records.putSync(dbKey, isInline ? bytes : chunkedEntry(bytes, value.length));
+    this.#records.put(dbKey, isInline ? bytes : chunkedEntry(bytes, value.length));
   }
 
-  /** @returns undefined if the record is damaged. */
+  /** @returns undefined if the record was invalid when it was written. */
   #read(dbKey: Buffer, entry: Buffer): SessionRecord | undefined {
     const [bytes, chunkedBytes] = splitEntry(entry);
     const record = this.#decode(bytes);
     if (record === undefined || chunkedBytes === 0) return record;
-    const value = readChunks(this.#chunks, dbKey, chunkedBytes);
-    return value && { ...record, value };
+    return { ...record, value: readChunks(this.#chunks, dbKey, chunkedBytes) };
   }
 
   /** A record of an unknown layout must not pass for a missing one, so it stops the store. */
@@ -272,7 +319,8 @@ export class RecordFile<State> implements RecordStore {
   *list({ partition, after }: Cursor): Iterable<Entry> {
     this.#flush();
     const start = after === undefined ? partitionBytes(partition) : justAfter(dbKeyOf(after));
-    for (const entry of this.#records.getRange({ start, end: partitionBytes(partition + 1) })) {
+    for (const entry of this.#records.from(start)) {
+      if (entry.key.readUInt16BE() !== partition) return;
       const record = this.#read(entry.key, entry.value);
       if (record !== undefined) yield [keyOf(entry.key), record];
     }
@@ -289,7 +337,7 @@ export class RecordFile<State> implements RecordStore {
       seen = partitionCount;
       const first =
         Buffer.compare(partitionBytes(partition), behind) > 0 ? partitionBytes(partition) : behind;
-      for (const found of this.#tagIndex.getKeys({ start: Buffer.concat([start, first]) })) {
+      for (const { key: found } of this.#tagIndex.from(Buffer.concat([start, first]))) {
         if (!found.subarray(0, start.length).equals(start)) return;
         seen = found.readUInt16BE(start.length);
         // A partition that is not wanted may have thousands of keys, so seek past it.
@@ -303,10 +351,9 @@ export class RecordFile<State> implements RecordStore {
 
   /** Copies only the first bytes: the values of one tag may fill the whole file. */
   withoutValue(key: string): SessionRecord | undefined {
-    const entry = this.#records.getBinaryFast(dbKeyOf(key));
+    const entry = this.#records.peek(dbKeyOf(key));
     if (entry === undefined) return undefined;
-    // LMDB reuses its buffer, and only `length` says where this record ends.
-    const [bytes] = splitEntry(entry.subarray(0, entry.length));
+    const [bytes] = splitEntry(entry);
     const record = this.#decode(bytes.subarray(0, maxBytesBeforeValue));
     return record && { ...record, value: record.value && emptyValue };
   }
@@ -347,7 +394,7 @@ export class RecordFile<State> implements RecordStore {
 
   /** The number of records, tombstones included, and how many of their average size would fit. */
   get stats(): { readonly entries: number; readonly capacity: number } {
-    const entries = statsOf(this.#records).get("entryCount") ?? 0;
+    const entries = this.#records.stats.get("entryCount") ?? 0;
     const { bytes, freeBytes } = this.#transactions.measure();
     const share = (bytes - freeBytes) / (bytes - this.#reserveBytes);
     return {
@@ -363,7 +410,7 @@ export class RecordFile<State> implements RecordStore {
 
   /**
    * Scans the next `count` records if `mayHaveExpired`, and frees what `afterSweep` says, and
-   * damaged ones.
+   * invalid ones.
    * @returns How many it changed.
    */
   purgeExpired(count: number, nowEpochMs: number): number {
@@ -371,16 +418,16 @@ export class RecordFile<State> implements RecordStore {
     this.#purgedBeforeMs = nowEpochMs;
     const isDue = count > 0 && this.mayHaveExpired(nowEpochMs);
     const changes = isDue ? this.#scan(count, nowEpochMs) : [];
-    this.#free(changes);
+    const freed = this.#free(changes);
     this.#measure();
-    return changes.length;
+    return freed;
   }
 
   #scan(count: number, nowEpochMs: number): readonly Change[] {
     const changes: Change[] = [];
-    let next: Buffer = emptyValue;
-    const range = this.#records.getRange({ start: this.#purgeCursor, limit: count });
-    for (const { key, value: entry } of range) {
+    let next: Buffer | undefined;
+    let remaining = count;
+    for (const { key, value: entry } of this.#records.from(this.#purgeCursor)) {
       const [bytes, chunkedBytes] = splitEntry(entry);
       const record = this.#decode(bytes);
       const swept = record && afterSweep(record, nowEpochMs);
@@ -391,9 +438,11 @@ export class RecordFile<State> implements RecordStore {
       // A record that is due counts too, because a full volume may keep it from being freed.
       this.#dueMs.thisPass = Math.min(this.#dueMs.thisPass, record ? sweepDueMs(record) : 0);
       next = justAfter(key);
+      remaining -= 1;
+      if (remaining === 0) break;
     }
     this.#purgeCursor = next;
-    if (next === emptyValue) this.#dueMs = { thisPass: Infinity, lastPass: this.#dueMs.thisPass };
+    if (next === undefined) this.#dueMs = { thisPass: Infinity, lastPass: this.#dueMs.thisPass };
     return changes;
   }
 
@@ -402,8 +451,19 @@ export class RecordFile<State> implements RecordStore {
     return this.#transactions.close();
   }
 
-  /** Records that cannot be freed now, because the volume is full, are found by a later scan. */
-  #free(changes: readonly Change[]): void {
+  /**
+   * Records that cannot be freed now, because the volume is full or the disk is behind, are found
+   * by a later scan.
+   * @returns How many changes it has tried.
+   */
+  #free(wanted: readonly Change[]): number {
+    const changes: Change[] = [];
+    let acceptedBytes = 0;
+    for (const change of wanted) {
+      if (!this.#transactions.canTake(costOf(change), acceptedBytes, false)) break;
+      acceptedBytes += costOf(change);
+      changes.push(change);
+    }
     const errorsOf = (some: readonly Change[]): unknown[] => {
       try {
         this.#apply(some);
@@ -412,10 +472,10 @@ export class RecordFile<State> implements RecordStore {
         return [error];
       }
     };
-    if (errorsOf(changes).length === 0) return;
+    if (errorsOf(changes).length === 0) return changes.length;
     this.#transactions.dropBallast();
     const errors = changes.flatMap((it) => errorsOf([it]));
-    if (errors.length < changes.length) return;
+    if (errors.length < changes.length) return changes.length;
     throw new Error("records cannot be taken out", { cause: errors[0] });
   }
 }

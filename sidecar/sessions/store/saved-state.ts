@@ -7,8 +7,9 @@
  */
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { deserialize, serialize } from "node:v8";
+import type { CheckedTable } from "./checked-table.ts";
 import type { StateStore } from "./records/index.ts";
-import type { Table, Transactions } from "./transactions.ts";
+import type { Transactions } from "./transactions.ts";
 
 /** It is stored with its field names, so a change needs a new `formatVersion` (flushed-file.ts). */
 interface Stored<State> {
@@ -22,7 +23,7 @@ export class SavedState<State> implements StateStore<State> {
   readonly saved: State | undefined;
   readonly last: State | undefined;
   readonly #transactions: Transactions;
-  readonly #table: Table;
+  readonly #table: CheckedTable;
   readonly #key = Buffer.from("state");
   readonly #file: string;
   readonly #boot: string;
@@ -33,7 +34,7 @@ export class SavedState<State> implements StateStore<State> {
     this.#table = transactions.openTable("state");
     this.#file = file;
     this.#boot = boot;
-    const bytes = existsSync(markerOf(file)) ? undefined : this.#table.getBinary(this.#key);
+    const bytes = existsSync(markerOf(file)) ? undefined : this.#table.get(this.#key);
     const found: unknown = bytes && deserialize(bytes);
     const stored = isStored<State>(found) ? found : undefined;
     this.last = stored?.state;
@@ -51,7 +52,7 @@ export class SavedState<State> implements StateStore<State> {
     this.#pending = undefined;
     const stored: Stored<State> = { boot: this.#boot, state };
     try {
-      const put = (bytes: Buffer): void => void this.#table.putSync(this.#key, bytes);
+      const put = (bytes: Buffer): void => this.#table.put(this.#key, bytes);
       this.#transactions.commit([serialize(stored)], ({ length }) => 2 * length, put);
     } catch {
       // Only the next process needs the state. This one must continue, because only it can free

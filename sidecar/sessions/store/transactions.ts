@@ -4,26 +4,28 @@
  * LMDB copies each page that it changes. The former page counts as free, but is *held* until one
  * more transaction has committed, and on a disk until the next checkpoint (flushed-file.ts). So
  * each change has a *cost*, an upper estimate of the pages that it copies, and a transaction takes
- * only the changes whose cost fits into the free space that is not held. If none fits, the held
- * pages are reclaimed at once, which on a disk waits for a flush.
+ * only the changes whose cost fits into the free space that is not held.
+ *
+ * **Backpressure.** A disk that cannot keep up holds more and more. Callers ask `canTake` before
+ * they accept a change, so that no commit has to wait for the disk. Only a commit that would
+ * overflow the volume all the same reclaims the held pages at once, and waits for a flush then.
  */
 import { rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { type Database, open, type RootDatabase } from "lmdb";
+import { open, type RootDatabase } from "lmdb";
+import type { Clock } from "../../../runtime/pure/ports.ts";
+import { CheckedTable, type TableName } from "./checked-table.ts";
 import { Checkpoints, markClosed, pageBytes } from "./flushed-file.ts";
 
 const binary = { encoding: "binary", keyEncoding: "binary" } as const;
 /** The cost of a transaction without its changes: the roots, and the list of free pages. */
 const transactionBytes = 8 * pageBytes;
 /**
- * With `flushBytes` held, a checkpoint begins early. At `maxBytes` commits wait for the disk, which
- * is backpressure for one that cannot keep up.
+ * With `flushBytes` held, a checkpoint begins early. The limit is `maxBytes`, or half of the free
+ * space. Urgent changes may use `urgentFactor` times as much, and the rest is for terms.
  */
-const held = { flushBytes: 32 * 1_048_576, maxBytes: 256 * 1_048_576 } as const;
+const held = { flushBytes: 32 * 1_048_576, maxBytes: 256 * 1_048_576, urgentFactor: 1.75 } as const;
 const tmpfsType = 0x0102_1994;
-
-/** A database of the file. */
-export type Table = Database<Buffer, Buffer>;
 
 /** The size of the file plus the free space of its volume, and how much of that is unused. */
 export interface Space {
@@ -36,25 +38,27 @@ export class Transactions {
   readonly #file: string;
   readonly #root: RootDatabase<Buffer, Buffer>;
   readonly #checkpoints: Checkpoints | undefined;
-  readonly #tables: Table[] = [];
+  readonly #tables: CheckedTable[] = [];
   /** It is written only to commit a transaction that has no other change. */
-  readonly #scratch: Table;
+  readonly #scratch: CheckedTable;
   /** The cost of all transactions before the last one. It is the position of a checkpoint. */
   #earlierBytes = 0;
   #lastBytes = 0;
   /** The cost that may be spent before the space is measured again. */
   #budgetBytes = 0;
+  /** The limit of the held bytes, when the space was last measured. */
+  #limitBytes: number = held.maxBytes;
   /** The size of all tables, cached until the next transaction. */
   #usedBytes: number | undefined;
 
   /** @param isOnDisk Whether to take checkpoints. @throws LMDB's and the file system's errors. */
-  constructor(file: string, isOnDisk = statfsSync(dirname(file)).type !== tmpfsType) {
+  constructor(file: string, clock: Clock, isOnDisk = statfsSync(dirname(file)).type !== tmpfsType) {
     this.#file = file;
     if (!isOnDisk) rmSync(`${file}.checkpoint`, { force: true });
     const unsynced = { overlappingSync: false, noSync: true, pageSize: pageBytes };
     this.#root = open({ path: file, noSubdir: true, maxDbs: 8, ...unsynced, ...binary });
     try {
-      this.#checkpoints = isOnDisk ? new Checkpoints(file, this.#root) : undefined;
+      this.#checkpoints = isOnDisk ? new Checkpoints(file, this.#root, clock) : undefined;
     } catch (error) {
       void this.#root.close();
       throw error;
@@ -72,16 +76,35 @@ export class Transactions {
     rmSync(`${this.#file}.ballast`, { force: true });
   }
 
-  openTable(name: string): Table {
-    const table: Table = this.#root.openDB({ name, ...binary });
+  openTable(name: TableName): CheckedTable {
+    const table = new CheckedTable(this.#root.openDB({ name, ...binary }));
     this.#tables.push(table);
     this.#usedBytes = undefined;
     return table;
   }
 
-  /** The error of a checkpoint that failed. */
+  /** The damage that a table has found, or the error of a checkpoint that failed. */
   get failure(): { readonly error: unknown } | undefined {
-    return this.#checkpoints?.failure;
+    const error = this.#tables.find(({ damage }) => damage !== undefined)?.damage;
+    return error === undefined ? this.#checkpoints?.failure : { error };
+  }
+
+  /** The age of the oldest commit that a power cut would undo. Undefined without a disk. */
+  get checkpointAgeMs(): number | undefined {
+    return this.#checkpoints?.ageMs;
+  }
+
+  /**
+   * Whether the disk keeps up well enough for one more change. If not, a checkpoint begins.
+   * @param acceptedBytes The cost of the changes that were accepted, and are not committed yet.
+   */
+  canTake(costBytes: number, acceptedBytes: number, isUrgent: boolean): boolean {
+    if (this.#checkpoints === undefined) return true;
+    // A change of any size must get its turn.
+    const allBytes = this.#heldBytes + acceptedBytes + Math.min(costBytes, this.#limitBytes / 2);
+    if (allBytes <= this.#limitBytes * (isUrgent ? held.urgentFactor : 1)) return true;
+    this.checkpoint();
+    return false;
   }
 
   /**
@@ -107,7 +130,8 @@ export class Transactions {
       costBytes += moreBytes;
     }
     if (batch.length > 0) this.#run(costBytes, () => batch.forEach(apply));
-    if (this.#heldBytes - this.#lastBytes > held.flushBytes) this.checkpoint();
+    const flushBytes = Math.min(held.flushBytes, this.#limitBytes / 2);
+    if (this.#heldBytes - this.#lastBytes > flushBytes) this.checkpoint();
   }
 
   measure(): Space {
@@ -115,20 +139,25 @@ export class Transactions {
     const bytes = statSync(this.#file).size + bavail * bsize;
     this.#usedBytes ??= this.#tables.reduce((sum, it) => sum + usedBytesOf(it), 0);
     const freeBytes = bytes - this.#usedBytes;
-    // The margin is for LMDB's own pages, and for the transaction of `#reclaim`.
-    this.#budgetBytes = Math.min(freeBytes - 4 * transactionBytes, held.maxBytes) - this.#heldBytes;
+    // The margin is for LMDB's own pages, and for the transaction of `#releaseLast`.
+    const roomBytes = freeBytes - 4 * transactionBytes;
+    this.#budgetBytes = roomBytes - this.#heldBytes;
+    this.#limitBytes = Math.max(2 * transactionBytes, Math.min(roomBytes / 2, held.maxBytes));
     return { bytes, freeBytes };
   }
 
   /** Begins a checkpoint, if anything was committed since the last one. */
   checkpoint(): void {
-    if (this.#heldBytes > this.#lastBytes) this.#checkpoints?.begin(this.#earlierBytes);
+    if (this.#checkpoints?.isRunning !== false || this.failure !== undefined) return;
+    if (this.#lastBytes > this.#limitBytes / 2) this.#releaseLast();
+    if (this.#heldBytes > this.#lastBytes) this.#checkpoints.begin(this.#earlierBytes);
   }
 
   /** Flushes and closes the file. @throws if it cannot be flushed. */
   async close(): Promise<void> {
     try {
-      this.#checkpoints?.take(this.#earlierBytes);
+      const isDamaged = this.#tables.some(({ damage }) => damage !== undefined);
+      if (!isDamaged) this.#checkpoints?.take(this.#earlierBytes);
     } finally {
       const closing = [this.#checkpoints?.close() ?? Promise.resolve(), this.#root.close()];
       markClosed(this.#file, this.failure === undefined);
@@ -144,6 +173,7 @@ export class Transactions {
   #run(costBytes: number, change: () => void): void {
     this.#usedBytes = undefined;
     this.#root.transactionSync(change);
+    this.#checkpoints?.committed();
     // The first transaction must move the position too.
     this.#earlierBytes += this.#lastBytes || 1;
     this.#lastBytes = costBytes;
@@ -152,26 +182,24 @@ export class Transactions {
 
   #reclaim(): void {
     if (this.#heldBytes <= transactionBytes) return;
+    this.#releaseLast();
+    this.#checkpoints?.take(this.#earlierBytes);
+    this.measure();
+  }
+
+  /** Commits one more transaction, so that the next checkpoint frees the pages of the last. */
+  #releaseLast(): void {
     const key = Buffer.of(0);
     try {
-      this.#run(transactionBytes, () => void this.#scratch.putSync(key, key));
+      this.#run(transactionBytes, () => this.#scratch.put(key, key));
     } catch {
       // Other files have filled the volume. The next change may still fit.
     }
-    this.#checkpoints?.take(this.#earlierBytes);
-    this.measure();
   }
 }
 
 /** The size of a database's pages. */
-function usedBytesOf(table: Table): number {
-  const stats = statsOf(table);
+function usedBytesOf({ stats }: CheckedTable): number {
   const names = ["treeBranchPageCount", "treeLeafPageCount", "overflowPages"];
   return pageBytes * names.reduce((sum, name) => sum + (stats.get(name) ?? 0), 0);
-}
-
-/** The numeric statistics of a database, under LMDB's names. */
-export function statsOf(table: Table): ReadonlyMap<string, number> {
-  const all = Object.entries<unknown>(table.getStats());
-  return new Map(all.flatMap(([name, it]) => (typeof it === "number" ? [[name, it]] : [])));
 }

@@ -6,11 +6,11 @@
  * The entry of such a record is a zero, which is no layout, the u32 length of the value, and the
  * record with an empty value. The key of a chunk is that of the record, and a u16 index.
  */
+import { type CheckedTable, checksumBytes } from "./checked-table.ts";
 import { pageBytes } from "./flushed-file.ts";
-import type { Table } from "./transactions.ts";
 
-/** A page without its header. */
-const chunkBytes = pageBytes - 24;
+/** A page without its header and the checksum. */
+const chunkBytes = pageBytes - 24 - checksumBytes;
 const prefixBytes = 5;
 /** A record with a value up to this size fits into one page. */
 export const maxInlineBytes = 3_072;
@@ -28,29 +28,33 @@ export function splitEntry(entry: Buffer): readonly [recordBytes: Buffer, chunke
   return isChunked ? [entry.subarray(prefixBytes), entry.readUInt32LE(1)] : [entry, 0];
 }
 
-/** @returns undefined if a chunk is missing. */
-export function readChunks(table: Table, dbKey: Buffer, valueBytes: number): Buffer | undefined {
+/** @throws {DamagedFileError} */
+export function readChunks(table: CheckedTable, dbKey: Buffer, valueBytes: number): Buffer {
   const value = Buffer.allocUnsafe(valueBytes);
   for (let first = 0; first < valueBytes; first += chunkBytes) {
-    const chunk = table.getBinaryFast(chunkKeyOf(dbKey, first));
-    if (chunk?.length !== Math.min(chunkBytes, valueBytes - first)) return undefined;
-    // LMDB reuses its buffer, and only `length` says where this chunk ends.
-    chunk.copy(value, first, 0, chunk.length);
+    const chunk = table.peek(chunkKeyOf(dbKey, first));
+    if (chunk?.length !== Math.min(chunkBytes, valueBytes - first))
+      table.fail("a chunk is missing");
+    chunk.copy(value, first);
   }
   return value;
 }
 
 /** Writes the chunks that differ, and deletes those beyond the value. Call it in a transaction. */
-export function writeChunks(table: Table, dbKey: Buffer, value: Uint8Array, formerBytes: number) {
+export function writeChunks(
+  table: CheckedTable,
+  dbKey: Buffer,
+  value: Uint8Array,
+  formerBytes: number,
+) {
   for (let first = 0; first < Math.max(value.length, formerBytes); first += chunkBytes) {
     const [key, chunk] = [chunkKeyOf(dbKey, first), value.subarray(first, first + chunkBytes)];
     if (chunk.length === 0) {
-      table.removeSync(key);
+      table.remove(key);
       continue;
     }
-    const former = first < formerBytes ? table.getBinaryFast(key) : undefined;
-    if (former?.compare(chunk, 0, chunk.length, 0, former.length) === 0) continue;
-    table.putSync(key, Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length));
+    const former = first < formerBytes ? table.peek(key) : undefined;
+    if (former?.equals(chunk) !== true) table.put(key, chunk);
   }
 }
 

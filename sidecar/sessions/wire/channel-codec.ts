@@ -23,7 +23,7 @@ export const relayService = "relay";
 /** The service of its other half, between the relay and a relief pod. */
 export const relayedService = "relayed";
 
-const reasons = ["none", "ended", "revoked", "conflict", "full", "hash", "large"] as const;
+const reasons = ["none", "ended", "revoked", "conflict", "full", "slow", "hash", "large"] as const;
 const eventKinds = ["arrive", "delete", "revoke"] as const;
 
 /** @returns bytes that the caller owns. */

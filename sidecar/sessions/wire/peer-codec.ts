@@ -40,6 +40,9 @@ export interface Pong {
   readonly epochMs: number;
   /** By how much a value may grow in its store. Infinity: new records fit too. */
   readonly growthBytes: number;
+  /** relief/disk-watch.ts defines these two. */
+  readonly isDiskSlow: boolean;
+  readonly isDiskStalled: boolean;
   /** The features that it supports, such as record layouts. */
   readonly ad: FeatureAd;
 }
@@ -132,10 +135,10 @@ function readMessage(message: wire.PeerMessage): WireMessage {
       return { type, sentAtMs: valid.number(it.sentAtMs) };
     case "pong": {
       const decoded = decodeAd(valid.value(it.ad, adLimits.maxAdBytes));
-      const { epochMs } = it;
+      const { epochMs, isDiskSlow, isDiskStalled } = it;
       if (!decoded.ok || !(epochMs >= 0 && epochMs <= maxEpochMs)) malformed();
       const [sentAtMs, growthBytes] = [valid.number(it.sentAtMs), valid.number(it.growthBytes)];
-      return { type, sentAtMs, epochMs, growthBytes, ad: decoded.ad };
+      return { type, sentAtMs, epochMs, growthBytes, isDiskSlow, isDiskStalled, ad: decoded.ad };
     }
     case "heartbeat":
     case "votes":

@@ -3,20 +3,23 @@ import type { SourceBreak } from "../../sim/breaks/install-break.ts";
 
 const log = "sidecar/work/log/write-ahead-log.ts";
 const powerCutTest = "test/unit/sidecar/work/log/write-ahead-log.power-cut.test.ts";
+const logDamageTest = "test/unit/sidecar/work/log/write-ahead-log.damage.test.ts";
+const flushedFile = "sidecar/sessions/store/flushed-file.ts";
+const flushTest = "test/unit/sidecar/sessions/store/flushed-file.power-cut.test.ts";
 
 export const mutations: readonly SourceBreak[] = [
   {
     name: "commit-does-not-sync",
     checker: powerCutTest,
     file: log,
-    from: "if (isSynced) await this.#active?.handle.datasync();",
+    from: "if (isSynced) await syncSegment(this.#active);",
     to: "",
   },
   {
     name: "compaction-does-not-sync-its-copies",
     checker: powerCutTest,
     file: log,
-    from: "await this.#appendLock.run(async () => this.#active?.handle.datasync());",
+    from: "await this.#appendLock.run(() => syncSegment(this.#active));",
     to: "",
   },
   {
@@ -39,6 +42,41 @@ export const mutations: readonly SourceBreak[] = [
     file: log,
     from: "this.#syncRecovered();",
     to: "",
+  },
+  {
+    name: "log-lengths-name-a-deleted-segment",
+    checker: powerCutTest,
+    file: log,
+    from: "await this.#saveLengths(true);",
+    to: "await this.#saveLengths(false);",
+  },
+  {
+    name: "log-ignores-its-lengths",
+    checker: logDamageTest,
+    file: log,
+    from: "if (all.includes(lengthsName)) this.#checkLengths();",
+    to: "",
+  },
+  {
+    name: "compaction-hides-damage",
+    checker: logDamageTest,
+    file: log,
+    from: "if (readBytes < oldest.bytes) this.#dropUnread(oldest);",
+    to: "",
+  },
+  ...Object.entries({
+    "checkpoint-does-not-flush-the-file": "await promisify(fdatasync)(this.#data);",
+    "checkpoint-does-not-flush-its-slot": "await promisify(fdatasync)(this.#slots);",
+    "close-does-not-flush-the-file": "fdatasyncSync(this.#data);",
+    "close-does-not-flush-its-slot": "      fdatasyncSync(this.#slots);",
+    "store-does-not-sync-its-folder": "fsyncSync(folder);",
+  }).map(([name, from]) => ({ name, checker: flushTest, file: flushedFile, from, to: "" })),
+  {
+    name: "miss-ignores-its-neighbours",
+    checker: "test/unit/sidecar/sessions/store/checked-table.test.ts",
+    file: "sidecar/sessions/store/checked-table.ts",
+    from: "const [next] = this.from(key);",
+    to: "const [next] = [] as TableEntry[];",
   },
   {
     // Both layout mutations change the writer and the reader alike, so a round trip still passes.

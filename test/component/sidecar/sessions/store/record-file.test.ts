@@ -8,6 +8,7 @@ import {
   type SessionRecord,
 } from "../../../../../sidecar/sessions/store/records/index.ts";
 import { encodeRecord, decodeRecord } from "../../../../../sidecar/sessions/store/record-bytes.ts";
+import { Checkpoints } from "../../../../../sidecar/sessions/store/flushed-file.ts";
 import { RecordFile } from "../../../../../sidecar/sessions/store/record-file.ts";
 import { SeededRandom } from "../../../../support/seeded-random.ts";
 import { smallVolume } from "../../../../support/small-volume.ts";
@@ -305,11 +306,32 @@ describe.skipIf(process.getuid?.() !== 0).each([
     expect(file.growthBytes).toBe(Infinity);
   });
 
-  test("frees the values of expired sessions, and retains their tombstones", () => {
+  test("frees the values of expired sessions, and retains their tombstones", async () => {
     const { file, all } = fullFile();
-    file.purgeExpired(all.length, session.expiresAtMs + 11_000);
-    expect(file.growthBytes).toBe(Infinity);
+    while (file.growthBytes !== Infinity) {
+      file.purgeExpired(all.length, session.expiresAtMs + 11_000);
+      await new Promise(setImmediate);
+    }
     expect(file.stats.entries).toBe(all.length);
+  });
+
+  if (!isOnDisk) return;
+  test("takes updates and sweeps without a flush on the event loop", async () => {
+    const { file, all } = fullFile();
+    const take = vi.spyOn(Checkpoints.prototype, "take");
+    onTestFinished(() => take.mockRestore());
+    for (const key of all) {
+      const before = file.get(key) ?? expect.unreachable();
+      const entry = [
+        key,
+        { ...before, value: Buffer.alloc(before.value?.length ?? 0, 1) },
+      ] as const;
+      while (!file.keepsUpWith([entry], true)) await new Promise(setImmediate);
+      file.put(entry, before);
+      file.commit();
+    }
+    file.purgeExpired(all.length, session.expiresAtMs + 11_000);
+    expect(take).not.toHaveBeenCalled();
   });
 });
 

@@ -138,6 +138,15 @@ describe("a tier whose pods share their sessions", () => {
     });
   });
 
+  test("is Degraded with DiskUnhealthy while a relief pod reports a problem of its disk", () => {
+    const status = statusWith(true, { diskProblem: "its disk is too slow" });
+    expect(verdicts(status)).toMatchObject({
+      Ready: "True/Serving",
+      Degraded: "True/DiskUnhealthy",
+    });
+    expect(status.conditions.find(({ type }) => type === "Degraded")?.message).toContain("r-0");
+  });
+
   test("says why a relief pod refuses its store", () => {
     const { conditions } = statusWith(false, { unknownFormat: "it has the format 9" });
     expect(conditions.find(({ type }) => type === "Degraded")?.message).toContain("format 9");

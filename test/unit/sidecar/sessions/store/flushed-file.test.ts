@@ -109,7 +109,7 @@ test("a checkpoint that is torn by the power cut leaves the one before", async (
 
 test("files of an unknown format are refused and not changed, even after a power cut", async () => {
   const copy = copyOf((await fileInUse()).folder);
-  writeFileSync(join(copy, "x.mdb.format"), "2\n");
+  writeFileSync(join(copy, "x.mdb.format"), "77\n");
   const contents = () => readdirSync(copy).map((it) => readFileSync(join(copy, it), "base64"));
   const before = contents();
   expect(() => openIn(copy, { boot: "Tuesday" })).toThrow(UnknownFormatError);

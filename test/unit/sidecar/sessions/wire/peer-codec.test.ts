@@ -65,6 +65,8 @@ const message = fc.oneof(
     sentAtMs: number,
     epochMs: fc.nat(),
     growthBytes: is(0, Infinity),
+    isDiskSlow: is(false, true),
+    isDiskStalled: is(false, true),
     ad,
   }),
   ...[

@@ -1,0 +1,60 @@
+import { existsSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { RecordFile } from "../../../../../sidecar/sessions/store/record-file.ts";
+import { eventually } from "../../../../support/eventually.ts";
+import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
+import { temporaryFolder } from "../../../../support/temporary-folder.ts";
+
+const ids = Array.from({ length: 20 }, (_, id) => `${id}`);
+
+function changeUsers(path: string): void {
+  const text = readFileSync(path, "latin1").replaceAll("user-1", "user-3");
+  writeFileSync(path, text, { encoding: "latin1", flag: "r+" });
+}
+
+test.each([
+  { what: "changed while its pod runs", isStopped: false, damage: changeUsers },
+  { what: "changed while its pod is stopped", isStopped: true, damage: changeUsers },
+  {
+    what: "truncated",
+    isStopped: true,
+    damage: (path: string) => truncateSync(path, statSync(path).size >> 1),
+  },
+])("a store that is $what is set aside, reported and filled again", async (it) => {
+  const folder = temporaryFolder();
+  const path = join(folder, "relief-0/sessions/web.mdb");
+  const rig = await SharedSessionsRig.start(3, folder);
+  const view = () => rig.tiersOf("relief-0").reliefViews[0];
+  for (const id of ids) await rig.write("web-0", id, "user-1");
+  if (it.isStopped) await rig.kill("relief-0");
+  it.damage(path);
+  if (it.isStopped) await rig.startPod("relief-0");
+  for (const id of ids) expect(await rig.read("web-1", id)).toBe("user-1 from relief");
+  // LMDB closes in real time.
+  await eventually(async () => {
+    await rig.cluster.time.elapse(1_000);
+    const isReported = view()?.diskProblem?.includes("damaged") === true;
+    return isReported && rig.reasonsOf("relief-0").length === 0;
+  });
+  expect(view()).toMatchObject({ records: ids.length, hasLostWrites: false });
+  expect(existsSync(`${path}.damaged`)).toBe(true);
+  expect(readFileSync(path, "latin1")).not.toContain("user-3");
+});
+
+test("a store that is too large for one step of its check is opened after the last", async () => {
+  const folder = temporaryFolder();
+  const rig = await SharedSessionsRig.start(1, folder);
+  await rig.write("web-0", "ann", "a");
+  await rig.kill("relief-0");
+  const file = new RecordFile(join(folder, "relief-0/sessions/web.mdb"));
+  const version = { low: 1, high: 1 };
+  const times = { firstVersion: version, version, expiresAtMs: 1, hardExpiresAtMs: 1 };
+  for (const id of ids) file.put([id, { ...times, value: Buffer.alloc(500_000) }], undefined);
+  file.commit();
+  await file.close();
+  await rig.startPod("relief-0");
+  expect(rig.reasonsOf("relief-0")).toEqual([expect.stringContaining("being checked")]);
+  await rig.cluster.time.elapse(5_000);
+  expect(await rig.read("web-1", "ann")).toBe("a from relief");
+});
