@@ -57,6 +57,8 @@ export const conditionReasons = {
     "Fewer than two dedicated pods of a Demand are ready, or the operator cannot write their workload `DEMAND-queue`. This is normal for a moment in a rollout. Otherwise look at the events of the workload and its pods: a quota, a taint or a missing storage class may be in the way.",
   StorageFull:
     "The pods that keep the sessions of a SessionTier have no room for new ones. Raise `spec.relief.expansion.memory`, enlarge their disks, or lower `spec.ttl.idle`.",
+  Overloaded:
+    "A relief pod has refused calls in the last minute, because they could not start within 4.5 s. They changed nothing. Raise `spec.relief.pods.resources.requests.cpu`, and remove any limit.",
   DiskUnhealthy:
     "The disk of a relief pod is too slow for its writes, or the pod has found its store damaged in the last hour. Reads work. The message names the pods. Give them faster disks, or check the disk that was damaged.",
   WritesLost:

@@ -51,7 +51,11 @@ export type { NodeFile } from "./node-file.ts";
 export { formatSelector, selects } from "./schema/selector.ts";
 export type { Selector } from "./schema/selector.ts";
 export type { SessionTier } from "./tier/session-tier.ts";
-export { formatWriteLoss, type SessionTierStatus } from "./tier/session-tier-status.ts";
+export {
+  formatWriteLoss,
+  overloadClause,
+  type SessionTierStatus,
+} from "./tier/session-tier-status.ts";
 export { matchesExpression } from "./schema/string-format.ts";
 export { maxSum } from "./status.ts";
 export type { Condition } from "./status.ts";

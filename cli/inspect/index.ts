@@ -19,7 +19,7 @@ export {
 } from "./sidecar-endpoint.ts";
 export { OpsClient, parseBody } from "./ops-client.ts";
 export { type OpsEndpoint, opsEndpoint } from "./ops-endpoint.ts";
-export { fetchDiskProblems } from "./disk-problems.ts";
+export { fetchReliefProblems } from "./relief-problems.ts";
 export {
   type Problem,
   problem,

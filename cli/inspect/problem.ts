@@ -53,6 +53,8 @@ export const problemCodes = [
   "SESSIONS_LOST",
   /** The disk of a relief node is too slow, or its store was damaged in the last hour. */
   "DISK_UNHEALTHY",
+  /** A relief node has refused calls in the last minute, because they could not start in time. */
+  "TIER_OVERLOADED",
   /** The certificate of a node of `spillway run` expires within 30 days, or has expired. */
   "CERTIFICATE_ENDS",
   /** Two sidecars cannot connect, so a queue has fewer providers. */

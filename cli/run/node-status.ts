@@ -4,7 +4,7 @@ import { formatWriteLoss, lossShownMs } from "../../resources/index.ts";
 import { whyOthersCanChange } from "../../runtime/process/private-folder.ts";
 import { standaloneSockets } from "../../runtime/standalone-sockets.ts";
 import {
-  fetchDiskProblems,
+  fetchReliefProblems,
   fetchReport,
   type OpsEndpoint,
   type Problem,
@@ -83,7 +83,7 @@ export async function reportedNodeStatus(
       ...reasons.map((it) => problem("SIDECAR_NOT_READY", `${name} is not ready: ${it}`)),
       // Without a certificate it reaches nobody, which says nothing about the others.
       ...(leftMs > 0 ? rings.flatMap((it) => ringProblems(it, file)) : []),
-      ...(report.ok ? await fetchDiskProblems(endpoint) : []),
+      ...(report.ok ? await fetchReliefProblems(endpoint) : []),
       ...problems,
     ]),
   };

@@ -2,7 +2,7 @@
 import { dirname } from "node:path";
 import { isLossShown } from "../../resources/index.ts";
 import {
-  fetchDiskProblems,
+  fetchReliefProblems,
   fetchReport,
   type SidecarEndpoint,
   type SidecarReport,
@@ -73,7 +73,7 @@ export async function runStatus(
         report,
         unready,
         tiersWithLoss: isRelief ? await tiersWithLoss(recorded) : [],
-        diskProblems: isRelief ? await fetchDiskProblems(localEndpoint(recorded)) : [],
+        reliefProblems: isRelief ? await fetchReliefProblems(localEndpoint(recorded)) : [],
       };
     }),
   );

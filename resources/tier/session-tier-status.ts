@@ -46,3 +46,8 @@ export function formatWriteLoss(tier: string): string {
     "sign-outs may be lost: with disks, those of the last 5 s. Revoke again the sessions that matter."
   );
 }
+
+/** What an overloaded relief pod reports. */
+export const overloadClause =
+  "calls were refused in the last minute, because the tier is overloaded. Give the relief pods " +
+  "more CPU: raise spec.relief.pods.resources.requests.cpu, and remove any limit";

@@ -45,6 +45,8 @@ export interface TierState {
   readonly unknownFormat?: string | undefined;
   /** Only for a relief pod: its disk is too slow, or its store was damaged lately. A clause. */
   readonly diskProblem?: string | undefined;
+  /** Only for a relief pod: it has refused calls in the last minute that waited too long. */
+  readonly isOverloaded?: boolean;
   /** Only for a relief pod with a disk: the age of the oldest write that a power cut would undo. */
   readonly checkpointAgeMs?: number | undefined;
   /** Only for a relay: the channels of fronts that it forwards. */
@@ -66,6 +68,8 @@ export interface ReliefView {
   readonly hasLostWrites: boolean;
   /** Its disk is too slow, or its store was damaged lately. A clause. It may still be ready. */
   readonly diskProblem: string | undefined;
+  /** It has refused calls in the last minute, because they waited too long. */
+  readonly isOverloaded: boolean;
 }
 
 /** The participants of a shared tier. */

@@ -129,6 +129,7 @@ function frontOf(report: TierReport): FrontReport {
     ...(report.isUnavailable && { isUnavailable: true }),
     ...(report.hasLostWrites && { hasLostWrites: true }),
     ...(report.unknownFormat !== "" && { unknownFormat: report.unknownFormat }),
+    ...(report.isOverloaded && { isOverloaded: true }),
     ...(report.diskProblem !== "" && { diskProblem: report.diskProblem }),
   };
 }

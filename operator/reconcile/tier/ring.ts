@@ -44,7 +44,13 @@ export const initialRing: Ring = { epoch: 0, members: 3, next: 3, pods: 3 };
 /** A relief pod's report about its sessions. */
 export type StoredSessions = Pick<
   FrontReport,
-  "entries" | "capacity" | "syncedEpoch" | "hasLostWrites" | "unknownFormat" | "diskProblem"
+  | "entries"
+  | "capacity"
+  | "syncedEpoch"
+  | "hasLostWrites"
+  | "unknownFormat"
+  | "diskProblem"
+  | "isOverloaded"
 >;
 
 /** A pod that stores the sessions of a tier, or is about to. */

@@ -1,6 +1,7 @@
 /** Reconciles a SessionTier: the pods that serve it, and the sessions in their tables. */
 import {
   formatWriteLoss,
+  overloadClause,
   maxSum,
   type SessionTier,
   type SessionTierStatus,
@@ -86,6 +87,7 @@ export const reconcileTier = createReconciler<
         relaysMissing(relays) ??
         writesLost(reliefPods ?? []) ??
         diskUnhealthy(reliefPods ?? []) ??
+        overloaded(reliefPods ?? []) ??
         asExpected,
       ...(reliefPods !== undefined &&
         !usesValkey && { Redundant: redundancy(members, observed.failedMove) }),
@@ -215,6 +217,13 @@ function oldCaOf(
 function writesLost(reliefPods: readonly ReliefPod[]): ConditionValue | undefined {
   if (!reliefPods.some(({ stored }) => stored?.hasLostWrites)) return undefined;
   return { status: "True", reason: "WritesLost", message: formatWriteLoss("these sessions") };
+}
+
+function overloaded(reliefPods: readonly ReliefPod[]): ConditionValue | undefined {
+  const pods = reliefPods.flatMap(({ pod, stored }) => (stored?.isOverloaded === true ? pod : []));
+  if (pods.length === 0) return undefined;
+  const message = `At ${pods.join(", ")}, ${overloadClause}.`;
+  return { status: "True", reason: "Overloaded", message };
 }
 
 function diskUnhealthy(reliefPods: readonly ReliefPod[]): ConditionValue | undefined {

@@ -41,6 +41,7 @@ const checkMs = { healthy: 1_000, unhealthy: 250 } as const;
 const restartMs = 1_000;
 /** A loss of writes and a damaged store are reported for this long. */
 const lossShownMs = 3_600_000;
+const overloadShownMs = 60_000;
 
 /**
  * Keeps a host running for a tier, and starts another after a failure. A damaged file is set aside,
@@ -64,6 +65,8 @@ export class Relief {
   /** When a damaged file was set aside, or was found there. Undefined once it is deleted. */
   #damageAtMs: number | undefined;
   #wasDiskSlow = false;
+  /** The refusals of the host, and when their number last grew. */
+  #overload = { refusals: 0, atMs: -Infinity };
   #cancelCheck: () => void = () => undefined;
 
   /** @throws if the file or the external store cannot be opened. */
@@ -99,6 +102,7 @@ export class Relief {
       hasLostWrites: this.#hasLostWrites,
       unknownFormat: this.#unknownFormat,
       diskProblem: this.#diskProblem,
+      isOverloaded: this.#isOverloaded,
       checkpointAgeMs: file?.checkpointAgeMs,
     };
     return { name: this.#tier.name, ...stored, hits: 0, misses: 0, evictions: 0 };
@@ -110,7 +114,11 @@ export class Relief {
     const { entries: records, capacity } =
       (host?.hasServer === false ? file?.stats : undefined) ?? {};
     const members = participants.epoch.members.length;
-    const warnings = { hasLostWrites: this.#hasLostWrites, diskProblem: this.#diskProblem };
+    const warnings = {
+      hasLostWrites: this.#hasLostWrites,
+      diskProblem: this.#diskProblem,
+      isOverloaded: this.#isOverloaded,
+    };
     return { tier, members, records, capacity, problem: this.#problem, ...warnings };
   }
 
@@ -197,6 +205,22 @@ export class Relief {
     if (bavail * bsize < 2 * statSync(aside).size) truncateSync(aside);
   }
 
+  get #isOverloaded(): boolean {
+    return this.#components.clock.nowMs() - this.#overload.atMs < overloadShownMs;
+  }
+
+  #reviewLoad(): void {
+    const { clock, logger } = this.#components;
+    const refusals = this.#running?.host.stats.overloadRefusals ?? 0;
+    const hasGrown = refusals > this.#overload.refusals;
+    if (hasGrown && !this.#isOverloaded) {
+      const message =
+        "the tier is overloaded, so calls are refused. Raise the CPU in spec.relief.pods.resources";
+      logger.warn({ tier: this.#tier.name }, message);
+    }
+    this.#overload = { refusals, atMs: hasGrown ? clock.nowMs() : this.#overload.atMs };
+  }
+
   #reviewDisk(): void {
     const { clock, logger } = this.#components;
     const [tier, reason] = [this.#tier.name, this.#running?.host.diskProblem];
@@ -230,6 +254,7 @@ export class Relief {
       this.#lossAtMs = lossAtMs;
     }
     this.#reviewDisk();
+    this.#reviewLoad();
     const pauseMs = this.#reportHealth() ? checkMs.healthy : checkMs.unhealthy;
     const isPreparing = this.#preparing !== undefined && !this.#isLeaving;
     this.#cancelCheck = timers.after(isPreparing ? 0 : pauseMs, () => this.#check());

@@ -69,6 +69,19 @@ export const sessionSituations: readonly Situation[] = [
     },
   },
   {
+    name: "overloaded",
+    what: "The relief pods get more calls than they can handle. Calls wait, and those that cannot start within 4.5 s are refused unchanged.",
+    says: {
+      condition: "Degraded=True Overloaded",
+      status: ["TIER_OVERLOADED", "the tier is overloaded"],
+    },
+    next: "Give the relief pods [more CPU](sessions.md#when-the-tier-is-overloaded).",
+    reproducedBy: {
+      file: "test/unit/operator/reconcile/tier/session-tier.test.ts",
+      test: "is Degraded with Overloaded while a relief pod refuses calls that waited too long",
+    },
+  },
+  {
     name: "oversized",
     what: "The Redis listener refuses commands, for example because values are too large, or drops writes to a revoked key. Many libraries hide that.",
     says: { status: ["COMMANDS_REFUSED", "refused"] },

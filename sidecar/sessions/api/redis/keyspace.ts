@@ -64,6 +64,7 @@ const texts = {
   barred: "ERR the new key was revoked, and is still barred. Nothing was changed. Use another key",
   busy: `ERR the script's key was busy for ${readTimeoutMs / 1_000} s. Nothing was changed. Try again, or use plain commands such as INCR`,
   unavailable: "ERR the relief pods do not respond. Nothing was changed. Try again in a second",
+  slowDisks: "ERR the relief pods' disks are too slow. Nothing was changed. Try again in a second",
   overloaded: "ERR the relief pods are overloaded. Nothing was changed. Try again in a second",
   unknown:
     "ERR the relief pods do not respond. The change may have been saved, or may still take effect",
@@ -235,7 +236,9 @@ export class Keyspace {
       return result;
     }
     if (result.type === "refused" && result.reason === "large") throw this.#tooLarge(operations);
-    if (result.type === "refused") throw new CommandError(texts.full);
+    if (result.type === "refused") {
+      throw new CommandError(result.reason === "slow" ? texts.slowDisks : texts.full);
+    }
     if (isReadCommand) throw new ReadFailure();
     if (result.type !== "unavailable") throw new CommandError(texts.unknown);
     throw new CommandError(result.cause === "overloaded" ? texts.overloaded : texts.unavailable);

@@ -16,7 +16,7 @@ const details = {
   tooLarge: "a value is too large. Raise table.entrySizeBytes, or store less",
   full: "the relief pods are full. Raise relief.expansion.memory, or use shorter TTLs",
   unavailable: "the relief pods did not respond. Check that they run",
-  overloaded: "the relief pods are overloaded. Raise the CPU in relief.pods.resources",
+  overloaded: "the relief pods or their disks are overloaded. Their log says what to raise",
   barred:
     "a write got OK and was dropped, because its key was revoked. That stops a late save. If " +
     "a user cannot sign in, give the session a new id at each sign-in",
@@ -35,7 +35,7 @@ const reasonsOfErrors: readonly (readonly [RegExp, RefusalReason | undefined])[]
   [/the value is too large/, "tooLarge"],
   [/a key must have/, "badKey"],
   [/relief pods do not respond/, "unavailable"],
-  [/relief pods are overloaded/, "overloaded"],
+  [/relief pods are overloaded|disks are too slow/, "overloaded"],
   [/unknown (?:sub)?command|not supported|several keys/, "unsupported"],
 ];
 

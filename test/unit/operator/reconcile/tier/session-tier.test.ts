@@ -147,6 +147,13 @@ describe("a tier whose pods share their sessions", () => {
     expect(status.conditions.find(({ type }) => type === "Degraded")?.message).toContain("r-0");
   });
 
+  test("is Degraded with Overloaded while a relief pod refuses calls that waited too long", () => {
+    expect(verdicts(statusWith(true, { isOverloaded: true }))).toMatchObject({
+      Ready: "True/Serving",
+      Degraded: "True/Overloaded",
+    });
+  });
+
   test("says why a relief pod refuses its store", () => {
     const { conditions } = statusWith(false, { unknownFormat: "it has the format 9" });
     expect(conditions.find(({ type }) => type === "Degraded")?.message).toContain("format 9");
