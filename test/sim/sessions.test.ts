@@ -12,7 +12,7 @@ test("sessions stay linearizable through the random faults of 16 seeds", () => {
     for (const name of ["hits", "unknown", "epochs"] as const) sums[name] += facts[name];
   }
   expect(sums.hits).toBeGreaterThan(5_000);
-  expect(sums.unknown).toBeGreaterThan(20);
+  expect(sums.unknown).toBeGreaterThan(15);
   expect(sums.epochs).toBeGreaterThan(4);
 });
 

@@ -375,7 +375,7 @@ function hasPowerCuts(seed: number): boolean {
 }
 
 function hasBurst(seed: number): boolean {
-  return seed % 100 === 35;
+  return seed % 100 === 35 && !hasZones(seed);
 }
 
 /** Wrong clocks and power cuts would need a weaker model. */
