@@ -69,7 +69,7 @@ export const sessionSituations: readonly Situation[] = [
     },
   },
   {
-    name: "overloaded",
+    name: "tier-overloaded",
     what: "The relief pods get more calls than they can handle. Calls wait, and those that cannot start within 4.5 s are refused unchanged.",
     says: {
       condition: "Degraded=True Overloaded",

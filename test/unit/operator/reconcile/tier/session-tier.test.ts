@@ -148,10 +148,10 @@ describe("a tier whose pods share their sessions", () => {
   });
 
   test("is Degraded with Overloaded while a relief pod refuses calls that waited too long", () => {
-    expect(verdicts(statusWith(true, { isOverloaded: true }))).toMatchObject({
-      Ready: "True/Serving",
-      Degraded: "True/Overloaded",
-    });
+    const status = statusWith(true, { isOverloaded: true });
+    expect(verdicts(status)).toMatchObject({ Ready: "True/Serving", Degraded: "True/Overloaded" });
+    const { message } = status.conditions.find(({ type }) => type === "Degraded") ?? {};
+    expect(message).toMatch(/r-0.*the tier is overloaded/);
   });
 
   test("says why a relief pod refuses its store", () => {
