@@ -2,7 +2,15 @@
  * What docs/what-can-break.md says of one machine: a folder in which all of it is broken at once,
  * with real sidecars, and what `spillway status` and `/readyz` say of it.
  */
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { afterAll, beforeAll, test, vi } from "vitest";
@@ -12,6 +20,7 @@ import { persistentStateFolder, nameFolder } from "../../../cli/up/folder-name.t
 import { replicaPaths } from "../../../cli/up/state/state-folder.ts";
 import { ItemSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { silentLogger } from "../../../runtime/index.ts";
+import { storePathOf } from "../../../sidecar/sessions/relief/store-path.ts";
 import { WriteAheadLog } from "../../../sidecar/work/log/write-ahead-log.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { FolderContent } from "../../support/example-folder.ts";
@@ -163,6 +172,17 @@ async function saveTooMuch(): Promise<void> {
   client.close();
 }
 
+/** A relief process starts again, and finds half of its store. */
+function truncateStore(): void {
+  const [state = ""] = readdirSync(places.runtimeFolder);
+  const folders = { stateFolder: join(places.runtimeFolder, state), memoryFolder: "" };
+  const path = storePathOf(replicaPaths(folders, "relief.0").stateFolder, "oversized");
+  const pid = up.sidecarPidOf("relief-0");
+  process.kill(pid, "SIGSTOP");
+  truncateSync(path, statSync(path).size >> 1);
+  process.kill(pid, "SIGKILL");
+}
+
 /** A worker answers with a wrong type, and gives up more items than are kept. */
 async function mistype(): Promise<void> {
   const { socketPath } = up.program("web-0").sidecar;
@@ -251,6 +271,7 @@ beforeAll(async () => {
   writeFileSync(join(places.folder, "mistaken.yaml"), mistaken);
   await crowd();
   await saveTooMuch();
+  truncateStore();
   await forget();
   await addTo("unshared-0", "keyed", { "idempotency-key": "order-1" });
   await estrange("stranger-0");

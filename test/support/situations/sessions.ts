@@ -56,17 +56,14 @@ export const sessionSituations: readonly Situation[] = [
     },
   },
   {
-    name: "bad-disk",
+    name: "damaged",
     what: "The disk of a relief pod is too slow, or its store was damaged. Reads work. With slow disks, a power cut loses more than 5 s, and writes may be refused.",
     says: {
       condition: "Degraded=True DiskUnhealthy",
-      status: ["DISK_UNHEALTHY", "its disk is too slow"],
+      status: ["DISK_UNHEALTHY", "the file with its sessions was damaged"],
     },
     next: "Give the pods [faster disks](sizing.md#disks-of-relief-pods). A [damaged store](backup.md#damaged-files) is copied again by itself, but check its disk.",
-    reproducedBy: {
-      file: "test/unit/operator/reconcile/tier/session-tier.test.ts",
-      test: "is Degraded with DiskUnhealthy while a relief pod reports a problem of its disk",
-    },
+    reproducedBy: "folder",
   },
   {
     name: "tier-overloaded",
