@@ -207,16 +207,18 @@ test("pagination neither skips nor repeats items when a queue gets another prima
   client = up.client;
   const tickets = await add("web-0", 150);
   const replication = async () => (await client.read("demand", { name: demand })).replication;
+  // The worker holds a role only until both producers run, so the test waits for them.
   const { primary = "", backup } = await eventually(async () => {
     const found = await replication();
-    return found?.state === "redundant" ? found : undefined;
+    const isSettled = [found?.primary, found?.backup].every((pod) => pod?.startsWith("web-"));
+    return found?.state === "redundant" && isSettled ? found : undefined;
   });
   const first = await client.read("items", { demand });
   process.kill(up.sidecar(primary).pid ?? NaN, "SIGKILL");
-  await eventually(async () => {
-    const found = await replication();
-    return found?.primary === backup && found?.state !== "noPrimary";
-  });
+  const state = expect.not.stringMatching("noPrimary");
+  await eventually(async () =>
+    expect(await replication()).toMatchObject({ primary: backup, state }),
+  );
   const listed = [...first.items, ...(await listAll({ demand }, first.next))];
   expect(ticketsOf(listed)).toEqual(tickets.toSorted());
 });

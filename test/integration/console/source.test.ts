@@ -199,14 +199,17 @@ test("a folder may start late, lose a sidecar and stop, and tokens are renewed",
   };
   await soon(searches);
 
-  const pid = up.sidecarPidOf("web-0");
-  process.kill(pid, "SIGSTOP");
+  // The worker stands by, so the queue is silent only when both sidecars are.
+  const pids = ["web-0", "worker-0"].map((pod) => up.sidecarPidOf(pod));
+  for (const pid of pids) process.kill(pid, "SIGSTOP");
   try {
     await soon(async () => expect(await rowsOf(source)).toEqual(["thumbnails unknown"]));
-    expect(await source.status("thumbnails")).toMatchObject({ silent: [{ pod: "web-0" }] });
+    const { silent } = await source.status("thumbnails");
+    expect(silent.map(({ pod }) => pod)).toContain("web-0");
   } finally {
-    process.kill(pid, "SIGKILL");
+    for (const pid of pids) process.kill(pid, "SIGCONT");
   }
+  process.kill(up.sidecarPidOf("web-0"), "SIGKILL");
   await soon(searches);
   up.child.kill("SIGTERM");
   await up.ended;
