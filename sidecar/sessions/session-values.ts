@@ -54,6 +54,8 @@ export interface TierView {
   readonly table?: string;
   /** Replaces `table` in a shared tier. The table is then a cache, which programs only read. */
   readonly sharedTable?: string;
+  /** The paths of `redis.tags`, from which the relief pods take further tags. */
+  readonly tagPaths?: readonly string[];
   /** The version of the table's file format. */
   readonly tableLayout?: number;
   readonly entries: number;

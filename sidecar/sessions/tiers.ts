@@ -222,5 +222,7 @@ function viewOf({ host, shared, redis }: Front): TierView {
   const notServing = shared.isUnavailable ? unreachable : redis?.problem;
   const unavailable = notServing === undefined ? {} : { notServing };
   const refusals = redis && { recentRefusals: redis.refusals.recent };
-  return { ...unavailable, ...view, ...refusals, sharedTable: table };
+  const { tagPaths } = shared;
+  const tags = tagPaths.length > 0 && { tagPaths };
+  return { ...unavailable, ...view, ...refusals, ...tags, sharedTable: table };
 }

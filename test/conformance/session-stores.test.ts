@@ -257,6 +257,23 @@ describe.each([
     expect(await thief.get(`${url}/me`)).toEqual(it.user ? { user: "ann", color: "red" } : {});
   });
 
+  test("are not regenerated while nobody can tell whether they were revoked", async () => {
+    const sessions = opened();
+    const { get } = await signedIn(
+      {
+        "/rotate": async (session) => {
+          await sessions.revoke({ tag: "ann" });
+          vi.spyOn(sessions, "getEntry").mockRejectedValueOnce(new Error("overloaded"));
+          await session.renew().catch(() => undefined);
+          session.data.user = "ann";
+        },
+      },
+      { sessions },
+    );
+    await get("/rotate").catch(() => undefined);
+    expect(await get("/me")).toEqual({});
+  });
+
   test("are regenerated after their own request has signed the user out", async () => {
     const { get } = await signedIn({
       "/switch": async (session) => {

@@ -1,13 +1,14 @@
 /** Fastify keeps a session's id at sign-in, and a shared tier remembers the tags of an id. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { SessionCacheManager } from "../../clients/typescript/index.ts";
-import { Browser, type Routes, startFastify } from "../support/session-apps.ts";
+import { Browser, type Routes, startExpress, startFastify } from "../support/session-apps.ts";
 import { TierProcesses } from "../support/tier-processes.ts";
 
 let tier: TierProcesses;
 
 beforeAll(async () => {
-  tier = await TierProcesses.start({ fronts: 1, reliefs: 1, isDirect: true });
+  const spec = { redis: { port: 0, tags: ["$.user"] } };
+  tier = await TierProcesses.start({ fronts: 1, reliefs: 1, isDirect: true, spec });
 });
 afterAll(() => tier.close());
 
@@ -72,4 +73,30 @@ test("a slow request cannot lift the bar of a revocation by regenerating its ses
   }));
   await expect(get("/rotate")).rejects.toThrow("ENOENT");
   expect(await get("/me")).toBe(null);
+});
+
+test.each([
+  ["express-session", startExpress],
+  ["@fastify/session", startFastify],
+])("with %s, that also holds for a tag that comes from `redis.tags`", async (_name, start) => {
+  const sessions = new SessionCacheManager({ sidecar: tier.sidecarOf("web-0") });
+  onTestFinished(() => sessions.close());
+  const browser = new Browser();
+  const url: string = await start(
+    { sessions, tagsOf: () => [] },
+    {
+      "/sign-in": ({ data }) => void (data.user = "bea"),
+      "/sign-out": ({ data }) => void delete data.user,
+      "/me": ({ data }) => data.user,
+      "/rotate": async (session) => {
+        await browser.get(`${url}/sign-out`);
+        await sessions.revoke({ tag: "bea" });
+        await session.renew();
+        session.data.user = "bea";
+      },
+    },
+  );
+  await browser.get(`${url}/sign-in`);
+  await expect(browser.get(`${url}/rotate`)).rejects.toThrow();
+  expect(await browser.get(`${url}/me`)).toBe(null);
 });

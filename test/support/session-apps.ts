@@ -52,6 +52,8 @@ export type Routes = Readonly<Record<string, (session: TestSession) => unknown>>
 export interface TestAppOptions {
   readonly sessions: SessionCacheManager;
   readonly compareAndSet?: boolean;
+  /** @default the user */
+  readonly tagsOf?: () => readonly string[];
   /** Of the cookie, ms; undefined: as long as the browser runs. */
   readonly maxAge?: number | undefined;
 }
@@ -65,7 +67,7 @@ const tagsOf = ({ user }: SessionFields): string[] => (user === undefined ? [] :
 /** With express and express-session. */
 export const startExpress: StartApp = async ({ maxAge, ...options }, routes) => {
   const app = express();
-  const store = new ExpressStore({ ...options, tagsOf });
+  const store = new ExpressStore({ tagsOf, ...options });
   const rules = { resave: false, saveUninitialized: false, cookie: { maxAge } };
   app.use(expressSession({ store, secret, ...rules }));
   for (const [path, route] of Object.entries(routes)) {
@@ -103,7 +105,7 @@ function ofExpress(request: Request): TestSession {
 export const startFastify: StartApp = async ({ maxAge, ...options }, routes) => {
   const app = fastify();
   onTestFinished(() => app.close());
-  const store = new FastifyStore({ ...options, tagsOf });
+  const store = new FastifyStore({ tagsOf, ...options });
   await app.register(cookie);
   await app.register(fastifySession, {
     store,

@@ -114,16 +114,21 @@ export class CallbackStore<Data extends SessionData> {
   /**
    * Deletes a session that a request replaces by one with a new id. Fails with `ENOENT` if it has
    * lost a tag since the request read it, because the request may carry its user over.
+   * @param callback also learns whether the request may have a new session. After an error, it may
+   *   only if the old one had no tags.
    */
-  retire(id: string, session: Data, callback: Done): void {
+  retire(id: string, session: Data, callback: (error: unknown, mayRenew: boolean) => void): void {
     const origin = originOf(session, id);
+    let mayRenew = false;
     const retired = origin.runInOrder(async () => {
-      const read = this.#tagsIn(origin.value, session);
-      const entry = read.length === 0 ? undefined : await this.#sessions.getEntry(id);
+      const read = await this.#tagsIn(origin.value, session);
+      mayRenew = read.length === 0;
+      const entry = mayRenew ? undefined : await this.#sessions.getEntry(id);
       const existed = await this.#sessions.delete(id);
-      if (this.#lacksAny(read, existed ? entry?.value : undefined, session)) throw ended();
+      if (await this.#lacksAny(read, existed ? entry?.value : undefined, session)) throw ended();
+      mayRenew = true;
     });
-    callBack(retired, callback);
+    callBack(retired, (error) => callback(error, mayRenew));
   }
 
   /** Writes like `set`, but fails with `ENOENT` unless the stored session is of the generation. */
@@ -206,7 +211,7 @@ export class CallbackStore<Data extends SessionData> {
    */
   async #writeUnlessSignedOut(origin: Origin, session: Data, write: Write): Promise<void> {
     const { value, options, generation } = write;
-    const read = this.#tagsIn(origin.value, session);
+    const read = await this.#tagsIn(origin.value, session);
     const carried = options.renew ? read : read.filter((tag) => options.tags?.includes(tag));
     const { id } = origin;
     let tried = origin.version;
@@ -217,7 +222,7 @@ export class CallbackStore<Data extends SessionData> {
       // If the version that was refused is still there, a revocation has barred one of the tags.
       const isBarred = isDeepStrictEqual(entry?.version, tried);
       if (generation !== undefined && (isBarred || !isOf(generation, entry?.value))) throw ended();
-      if (entry === undefined || this.#lacksAny(carried, entry.value, session)) {
+      if (entry === undefined || (await this.#lacksAny(carried, entry.value, session))) {
         if (options.renew) throw ended();
         return;
       }
@@ -233,15 +238,15 @@ export class CallbackStore<Data extends SessionData> {
   }
 
   /** @param session lends its prototype, because `tagsOf` may call methods of the framework. */
-  #tagsIn(json: Buffer | string | undefined, session: Data): readonly string[] {
+  async #tagsIn(json: Buffer | string | undefined, session: Data): Promise<readonly string[]> {
     const data = json === undefined ? undefined : parseSession<Data>(Buffer.from(json));
-    if (data === undefined) return [];
+    if (json === undefined || data === undefined) return [];
     Reflect.setPrototypeOf(data, Reflect.getPrototypeOf(session));
-    return this.#options.tagsOf?.(data) ?? [];
+    return [...(this.#options.tagsOf?.(data) ?? []), ...(await this.#sessions.tagsIn(json))];
   }
 
-  #lacksAny(tags: readonly string[], json: Buffer | undefined, session: Data): boolean {
-    const stored = this.#tagsIn(json, session);
+  async #lacksAny(tags: readonly string[], json: Buffer | undefined, session: Data) {
+    const stored = await this.#tagsIn(json, session);
     return tags.some((tag) => !stored.includes(tag));
   }
 

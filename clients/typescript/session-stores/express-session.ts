@@ -42,11 +42,12 @@ export class SpillwayStore extends Store {
    *
    * If the session has ended or lost a tag since the request read it with tags, the callback gets
    * an error with the code `ENOENT`. The request then keeps the old session, which cannot be saved.
+   * A session with tags is also kept after any other error, since it may have been revoked.
    */
   override regenerate(request: Request, callback: (error?: unknown) => unknown): void {
     const { session, sessionID: id } = request;
-    const proceed: Done = (error) => {
-      if (Reflect.get(Object(error), "code") !== "ENOENT") this.generate(request);
+    const proceed = (error: unknown, mayRenew = true): void => {
+      if (mayRenew) this.generate(request);
       callback(error);
     };
     if (this.#unsaved.has(session)) {

@@ -74,6 +74,8 @@ export interface ManagedSessions {
   revoke(which: SessionsToRevoke): Promise<RevokedSessions>;
   /** The name of an id in lists and events. */
   handleOf(id: string): string;
+  /** The tags that the tier finds in a value. Absent if it has no relief pods. */
+  tagsIn?(value: Uint8Array): readonly string[];
   /**
    * Follows the events of all pods. Absent if the tier is not shared.
    * @returns a function that removes the listener.

@@ -325,6 +325,14 @@ export class SessionCacheManager {
   }
 
   /**
+   * The tags that the SessionTier's `redis.tags` give a session with this value, beside those that
+   * its write names. A change of that field shows here within 10 s.
+   */
+  async tagsIn(value: Uint8Array | string): Promise<readonly string[]> {
+    return (await this.#opened()).tagsIn?.(encodeValue(value)) ?? [];
+  }
+
+  /**
    * Closes the table for this program. Others can still use it. In a worker thread, call it before
    * `terminate()`, or the memory of the table stays in use until the process ends.
    */

@@ -34,6 +34,7 @@ import type {
 } from "../../../sidecar/sessions/session-values.ts";
 import type { RemovalListener } from "../../../sidecar/sessions/shm/index.ts";
 import { sessionsMethod } from "../../../sidecar/sessions/api/grpc/method.ts";
+import { tagAt } from "../../../sidecar/sessions/protocol/value-paths.ts";
 import { pause } from "../retry.ts";
 import { SdkError, type SdkErrorCode } from "../sdk-error.ts";
 import { grpcEndpoint } from "../sidecar-backend/grpc-stream.ts";
@@ -81,8 +82,8 @@ const bulkTimeoutMs = 30_000;
 const staleUpdate = "the relief pods do not respond. Nothing was changed. Try again in a second.";
 
 interface SharedSettings {
-  /** The tier's current lifetimes. */
-  readonly life: () => SessionLifetime;
+  /** The tier's current settings. */
+  readonly life: () => SessionLifetime & { readonly tagPaths?: readonly string[] };
   /** Writes are refused. */
   readonly readOnly: boolean;
   /** Only a shared tier has searches and events. */
@@ -238,6 +239,10 @@ export class SharedSessions implements ManagedSessions {
 
   handleOf(id: string): string {
     return handleIn(this.#table, id);
+  }
+
+  tagsIn(value: Uint8Array): readonly string[] {
+    return (this.#settings.life().tagPaths ?? []).flatMap((path) => tagAt({ value }, path) ?? []);
   }
 
   #subscribe(listener: TierListener): () => void {

@@ -4,7 +4,14 @@ import { parseDuration } from "../../../runtime/duration.ts";
 import { Retry } from "../retry.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { TierPlace } from "./session-options.ts";
-import { field, getJson, type JsonResponse, reasonOf, stringField } from "./sidecar-get.ts";
+import {
+  arrayField,
+  field,
+  getJson,
+  type JsonResponse,
+  reasonOf,
+  stringField,
+} from "./sidecar-get.ts";
 
 /** A tier as the sidecar describes it. Its table may not exist yet. */
 export interface SidecarTier extends SessionLifetime {
@@ -15,6 +22,8 @@ export interface SidecarTier extends SessionLifetime {
   /** Whether the table has a layout that this SDK does not know. Such a table exists already. */
   readonly isOtherLayout: boolean;
   readonly entrySizeBytes: number;
+  /** The paths of `redis.tags`. */
+  readonly tagPaths: readonly string[];
 }
 
 /** How often a program polls the tier, whose settings may change. */
@@ -87,7 +96,9 @@ function parseTier(response: JsonResponse): SidecarTier | undefined {
   // A table that is never opened is awaited here. Until it exists, it has no capacity.
   if (!isComplete || (isOtherLayout && field(json, "capacity") === 0)) return undefined;
   const entrySizeBytes = Number(field(json, "entrySizeBytes"));
-  return { file, ttlMs, maxAgeMs, isShared: shared !== undefined, isOtherLayout, entrySizeBytes };
+  const tagPaths = arrayField(json, "tagPaths").map(String);
+  const isShared = shared !== undefined;
+  return { file, ttlMs, maxAgeMs, isShared, isOtherLayout, entrySizeBytes, tagPaths };
 }
 
 function durationMs(value: string | undefined): number | undefined {

@@ -86,8 +86,8 @@ export const reconcileTier = createReconciler<
         missing.degraded ??
         relaysMissing(relays) ??
         writesLost(reliefPods ?? []) ??
-        diskUnhealthy(reliefPods ?? []) ??
         overloaded(reliefPods ?? []) ??
+        diskUnhealthy(reliefPods ?? []) ??
         asExpected,
       ...(reliefPods !== undefined &&
         !usesValkey && { Redundant: redundancy(members, observed.failedMove) }),

@@ -11,6 +11,7 @@ const causes = {
   overloaded:
     "The SessionTier is overloaded: the call could not start within 4.5 s. Send fewer calls at " +
     "once, or raise the CPU in relief.pods.resources.",
+  slowDisks: "The disks of the SessionTier's relief pods cannot keep up with its writes.",
 } as const;
 
 /** @param effect a sentence on whether the call has changed anything. */
@@ -37,9 +38,7 @@ const disksTooSlow: Refused = {
   ok: false,
   refusal: {
     code: "SESSIONS_AWAY",
-    detail:
-      "The disks of the SessionTier's relief pods cannot keep up with its writes. Nothing was " +
-      "changed. Try again later, and give the pods faster disks.",
+    detail: `${causes.slowDisks} Nothing was changed. Try again later, and give them faster disks.`,
     retryAfterMs: 5_000,
   },
 };

@@ -5,6 +5,7 @@
  */
 import type { Result } from "../../refusals/refusal.ts";
 import type { SessionResult } from "../protocol/messages.ts";
+import type { RouterResult } from "../protocol/router.ts";
 import { lastUsedAtMs, maxPageBytes } from "../local/listed-sessions.ts";
 import { handleOf } from "../session-handles.ts";
 import { fromLatin1 } from "../session-keys.ts";
@@ -20,8 +21,11 @@ const maxPasses = 16;
 
 const listFailed = (front: FrontHost) =>
   sessionsUnavailable("The list may be incomplete, so none is returned.", front.failureCause);
-const revocationFailed = (front: FrontHost) =>
-  sessionsUnavailable("Some sessions of the tag may have been revoked.", front.failureCause);
+const revocationFailed = (front: FrontHost, result?: RouterResult) =>
+  sessionsUnavailable(
+    "Some sessions of the tag may have been revoked.",
+    result?.type === "refused" && result.reason === "slow" ? "slowDisks" : front.failureCause,
+  );
 
 /** A tag in the form that the relief pods use, and the prefix of the only database that counts. */
 export interface TagInDatabase {
@@ -78,7 +82,7 @@ export async function endTagged(
       const end = (key: string) =>
         front.call({ type: "end", key, revokes: true, ifTagged: tag, ifPrefixed });
       for (const result of await Promise.all(keys.map(end))) {
-        if (result.type !== "ended") return revocationFailed(front);
+        if (result.type !== "ended") return revocationFailed(front, result);
         if (result.wasAlive) count += 1;
         else isAnyGone = true;
       }

@@ -102,6 +102,8 @@ const window = { min: 8, first: 64, max: 256, perSlowCall: -1 / 2, perFastCall: 
 
 /** Late calls are looked for at most this often. */
 const sweepMs = 100;
+/** A call that has less time left than this is unlikely to come again. */
+const lastTryMs = 500;
 
 const moved: CallResult = { type: "moved" };
 
@@ -156,8 +158,7 @@ export class Primary implements BackendClient {
         startByMs <= nowMs ? "late" : "timely",
       );
       this.#queues.set(key, timely);
-      this.#overloadRefusals += late.length;
-      for (const it of late) this.#respond(it, { type: "overloaded" }, false, nowMs);
+      for (const it of late) this.#refuse(it, nowMs);
       for (const it of timely) firstMs = Math.min(firstMs, it.startByMs);
     }
     this.#sweepAtMs = Math.max(firstMs, nowMs + sweepMs);
@@ -185,7 +186,9 @@ export class Primary implements BackendClient {
     };
     const channelBytes = this.#reserve(channel, costOf(call));
     if (channelBytes > callMemory.channelBytes || this.#allBytes > callMemory.allBytes) {
-      this.#respond(running, moved, false, nowMs);
+      // The call waits at its front, which sends it again while it has time.
+      if (startByMs - nowMs > lastTryMs) this.#respond(running, moved, false, nowMs);
+      else this.#refuse(running, nowMs);
       return;
     }
     const queue = this.#queues.get(call.key);
@@ -277,6 +280,11 @@ export class Primary implements BackendClient {
     const { leases, maxCacheMs } = this.#options;
     const response = { type: "response", id, result, mayCache, maxCacheMs } as const;
     leases.respond(channel, response, mayCache ? call.key : undefined, nowMs);
+  }
+
+  #refuse(running: Running, nowMs: number): void {
+    this.#overloadRefusals += 1;
+    this.#respond(running, { type: "overloaded" }, false, nowMs);
   }
 
   get #isBusy(): boolean {

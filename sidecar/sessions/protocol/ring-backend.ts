@@ -31,7 +31,7 @@ import type { CallResult, SearchCall } from "./messages.ts";
 export interface Disks {
   /** Whether this pod should leave its partitions to the others. */
   readonly givesWay: boolean;
-  /** Why an entry must not be written now. `isUrgent`: reads depend on it. */
+  /** Why an entry must not be written now. `isUrgent`: it serves a read or a revocation. */
   refusalOf(entry: Entry, isUrgent: boolean): "rejected" | "slow" | undefined;
 }
 
@@ -90,7 +90,8 @@ export class RingBackend implements Backend {
       return;
     }
     const isSameVersion = over !== undefined && compareStamps(over.version, record.version) === 0;
-    const refusal = disks?.refusalOf(entry, isSameVersion);
+    const revokesSession = record.isRevoked === true && over?.value !== undefined;
+    const refusal = disks?.refusalOf(entry, isSameVersion || revokesSession);
     if (refusal !== undefined) {
       if (disks?.givesWay === true) endTerms(nowMs);
       client.stored(key, refusal, nowMs);

@@ -13,7 +13,7 @@
  * the write, and caches only the response to its last request for a key.
  *
  * A call must start well before its deadline, here and at the primary. Otherwise it is refused,
- * so that no write is still running when its caller gives up.
+ * because a write that still runs when its caller gives up has an unknown outcome.
  *
  * A front that *rests* lets its leases lapse. That only hides its entries, and it still confirms
  * invalidations. The next read is a miss, whose response shows all entries of that pod again.

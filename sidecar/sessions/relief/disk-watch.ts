@@ -4,8 +4,8 @@
  * A disk is *slow* if its checkpoint was older than promised in the last minute. That is only
  * reported. It is *behind* while it holds too many pages (store/transactions.ts). A primary's
  * writes then wait at their fronts. A disk that is both is *stalled*, and writes are refused, as
- * they are if a majority of their owners is stalled. Touches and the rewrites that reads need use a
- * reserve.
+ * they are if stalled disks leave their owners without a quorum. Touches, revocations and the
+ * rewrites that reads need use a reserve.
  *
  * A pod whose disk is the only slow one hands its partitions over once it has stalled, because the
  * others can write without it.
@@ -27,10 +27,23 @@ type DiskState = Pick<Pong, "isDiskSlow" | "isDiskStalled">;
 export interface DiskWatchComponents {
   readonly self: NodeId;
   readonly file: Pick<RecordFile<unknown>, "checkpointAgeMs" | "keepsUpWith">;
-  /** The last state of each member. The caller keeps it up to date. */
+  /** The last state of each member that is connected. The caller keeps it up to date. */
   readonly members: ReadonlyMap<NodeId, DiskState>;
   readonly ownersOf: (key: string) => readonly NodeId[];
   readonly clock: Clock;
+}
+
+/** Whether some owners cannot store a write, and those that can are not a quorum. */
+export function blocksQuorum<State>(
+  owners: readonly NodeId[],
+  connected: ReadonlyMap<NodeId, State>,
+  isUnable: (state: State) => boolean,
+): boolean {
+  const isUnableAt = (owner: NodeId): boolean | undefined => {
+    const state = connected.get(owner);
+    return state === undefined ? undefined : isUnable(state);
+  };
+  return owners.some(isUnableAt) && !isMajority(owners, (it) => isUnableAt(it) === false);
 }
 
 /** The disks of one pod and its peers. */
@@ -71,8 +84,8 @@ export class DiskWatch implements Disks {
   refusalOf(entry: Entry, isUrgent: boolean): "rejected" | "slow" | undefined {
     const { file, members, ownersOf } = this.#components;
     if (file.keepsUpWith([entry], isUrgent)) {
-      const isStalled = (it: NodeId): boolean => members.get(it)?.isDiskStalled === true;
-      return !isUrgent && isMajority(ownersOf(entry[0]), isStalled) ? "slow" : undefined;
+      const isStalled = (it: DiskState): boolean => it.isDiskStalled;
+      return !isUrgent && blocksQuorum(ownersOf(entry[0]), members, isStalled) ? "slow" : undefined;
     }
     if (!this.#isSlow()) return "rejected";
     this.#hasStalled = true;

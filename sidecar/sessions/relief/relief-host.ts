@@ -11,7 +11,7 @@ import type { WallClock } from "../../../runtime/index.ts";
 import { BatchPump } from "../../../runtime/engine/batch-pump.ts";
 import type { ChannelId, ChannelHandler, Channels } from "../../peers/channels.ts";
 import type { ReconnectingChannelComponents, NamedChannels } from "../../peers/named-channels.ts";
-import { type Epoch, isMajority, membersOf, type OwnerState, ringOf } from "../ring/index.ts";
+import { type Epoch, membersOf, type OwnerState, ringOf } from "../ring/index.ts";
 import { type Entry, partitionCount, partitionOf } from "../store/records/index.ts";
 import { MemberChannels } from "../membership/member-channels.ts";
 import { AgreedClock } from "../store/agreed-clock.ts";
@@ -39,7 +39,7 @@ import {
   encodeReliefMessages,
   estimateReliefBytes,
 } from "../wire/channel-codec.ts";
-import { DiskWatch } from "./disk-watch.ts";
+import { blocksQuorum, DiskWatch } from "./disk-watch.ts";
 import { LayoutNegotiation } from "./layout-negotiation.ts";
 import { EventListeners } from "../event-listeners.ts";
 import { ExternalStore } from "./external-store.ts";
@@ -112,7 +112,7 @@ export class ReliefHost {
   readonly #agreedClock: AgreedClock;
   readonly #server: ExternalStore | undefined;
   #serverProblem: string | undefined = "its server could not be reached yet";
-  /** The last pong of each member. */
+  /** The last pong of each member that is connected. */
   readonly #pongs = new Map<NodeId, Pong>();
   readonly #disks: DiskWatch;
   readonly #layouts = new LayoutNegotiation(recordLayouts);
@@ -165,7 +165,7 @@ export class ReliefHost {
           this.#pump.later({ type: "peer", from, message, replyChannel }),
         onPong: (from, pong) => this.#onPong(from, pong),
         ownState: () => this.#ownState(),
-        onLost: (member) => this.#layouts.observe(member, undefined),
+        onLost: (member) => this.#onLost(member),
         layout: () => this.#layouts.layout,
       },
       { ...components, channels: this.#memberChannels },
@@ -475,12 +475,16 @@ export class ReliefHost {
     this.#agreedClock.observe(from, pong.epochMs, (atMs - pong.sentAtMs) / 2);
   }
 
+  #onLost(member: NodeId): void {
+    this.#pongs.delete(member);
+    this.#layouts.observe(member, undefined);
+  }
+
   /** A write needs space in this pod's store, and in those of a majority. */
   #isFullFor(key: string, moreBytes: number): boolean {
     if (this.#options.file.growthBytes < moreBytes) return true;
-    const isFull = (it: NodeId): boolean =>
-      (this.#pongs.get(it)?.growthBytes ?? Infinity) < moreBytes;
-    return isMajority(ringOf(this.#engine.epoch).ownersOf(partitionOf(key)).current, isFull);
+    const owners = ringOf(this.#engine.epoch).ownersOf(partitionOf(key)).current;
+    return blocksQuorum(owners, this.#pongs, ({ growthBytes }) => growthBytes < moreBytes);
   }
 
   /**

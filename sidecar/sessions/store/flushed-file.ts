@@ -45,6 +45,7 @@ import { crc32 } from "node:zlib";
 import type { RootDatabase } from "lmdb";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { UnknownFormatError } from "../../../runtime/pure/unknown-format.ts";
+import { DamagedFileError } from "./checked-table.ts";
 
 /** Raise it when the files, the databases in them or the saved state change. */
 const formatVersion = 2;
@@ -70,11 +71,12 @@ export function bootId(): string {
 /**
  * Rolls the file back if it may be torn, and marks it as in use. Call it before the file is opened.
  * @param onRollback Called first, so that it is repeated if the process dies meanwhile.
- * @throws {UnknownFormatError} and the file system's errors.
+ * @throws {UnknownFormatError}, {DamagedFileError} and the file system's errors.
  */
 export function recoverFile(file: string, { boot, pod }: FileUser, onRollback: () => void): void {
   const format = existsSync(file) ? textOf(`${file}.format`).trim() : "";
   if (format === "") writeFileSync(`${file}.format`, `${formatVersion}\n`, { flush: true });
+  else if (!/^\d+$/.test(format)) throw new DamagedFileError("its version is not a number");
   else if (format !== String(formatVersion)) {
     throw new UnknownFormatError("the file with its sessions", format.slice(0, 9), [formatVersion]);
   }
@@ -93,6 +95,11 @@ export function recoverFile(file: string, { boot, pod }: FileUser, onRollback: (
 /** Whether the file exists, and has all its commits. */
 export function isIntact(file: string, pod: string, boot = bootId()): boolean {
   return existsSync(file) && [flushed, `${boot} ${pod}`].includes(textOf(`${file}.state`));
+}
+
+/** Whether the last process has flushed and closed the file. */
+export function isClosedCleanly(file: string): boolean {
+  return existsSync(file) && textOf(`${file}.state`) === flushed;
 }
 
 /** Call it when the file is closed. If it was not flushed, the next process rolls it back. */

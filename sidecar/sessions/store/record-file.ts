@@ -11,7 +11,14 @@ import { realClock } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { CheckedTable } from "./checked-table.ts";
 import { checkFile } from "./file-check.ts";
-import { bootId, type FileUser, pageBytes, recoverFile } from "./flushed-file.ts";
+import {
+  bootId,
+  type FileUser,
+  isClosedCleanly,
+  markClosed,
+  pageBytes,
+  recoverFile,
+} from "./flushed-file.ts";
 import {
   checkLayout,
   decodeRecord,
@@ -86,7 +93,10 @@ export interface RecordFileOptions extends Partial<FileUser> {
  */
 export function* prepareFile(file: string, options: RecordFileOptions): Generator<void, void> {
   const { boot = bootId(), pod = "" } = options;
+  const isClean = isClosedCleanly(file);
   recoverFile(file, { boot, pod }, () => distrustState(file));
+  // The check only reads, so a process that ends during it must not look like a power cut.
+  if (isClean) markClosed(file, true);
   yield* checkFile(file);
 }
 

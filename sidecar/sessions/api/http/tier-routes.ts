@@ -41,6 +41,11 @@ const tierSchema = {
       description:
         "Used instead of `table` if pods share their sessions. It has copies, for reading only.",
     },
+    tagPaths: {
+      type: "array",
+      items: text,
+      description: "The paths of `redis.tags`, from which each session gets further tags.",
+    },
     tableLayout: {
       ...count,
       description: "Version of the table's format. An SDK of another version does not open it.",

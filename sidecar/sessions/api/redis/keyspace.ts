@@ -235,6 +235,12 @@ export class Keyspace {
       if (result.isDropped === true) this.#components.onDropped(key.command);
       return result;
     }
+    if (result.type === "refused" && isReadCommand && operations.some(isRefreshingRead)) {
+      // Reads go on while writes are refused, so the key keeps the TTL that it has.
+      const read: Operation = { type: "read", returnsString: true };
+      const reads = operations.map((it) => (isRefreshingRead(it) ? read : it));
+      return this.#change(key, reads);
+    }
     if (result.type === "refused" && result.reason === "large") throw this.#tooLarge(operations);
     if (result.type === "refused") {
       throw new CommandError(result.reason === "slow" ? texts.slowDisks : texts.full);

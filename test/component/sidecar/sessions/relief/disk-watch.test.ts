@@ -69,6 +69,22 @@ test.each([[all], [all.slice(1)]])(
   },
 );
 
+test("with a pod away, one slow disk refuses writes, and reads and revocations go on", async () => {
+  const { rig } = await tierWithHungDisks(["relief-0"]);
+  await rig.kill("relief-1");
+  for (let count = 0; count < 120; count += 1) {
+    await rig.write("web-0", `new ${count}`, "a");
+    if (count % 5 === 0) await rig.cluster.time.elapse(500);
+  }
+  for (const id of ids) {
+    const written = rig.sessionsOf("web-0").write(id, { value: Buffer.from("b") });
+    expect(await rig.after(written)).toMatchObject({ refusal: { retryAfterMs: 5_000 } });
+    expect(await rig.read("web-1", id)).toBe("a from relief");
+  }
+  const revoked = rig.sessionsOf("web-0").revoke({ id: "0" });
+  expect(await rig.after(revoked)).toMatchObject({ ok: true });
+});
+
 test("a pod whose disk is the only slow one gives way, and no write fails", async () => {
   const { rig, blockingFlush } = await tierWithHungDisks(["relief-0"]);
   const results = new Set<string>();

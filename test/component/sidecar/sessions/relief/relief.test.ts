@@ -1,6 +1,9 @@
 import { existsSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { createMetrics } from "../../../../../runtime/index.ts";
+import { collectTierMetrics } from "../../../../../sidecar/sessions/metrics.ts";
+import { Primary } from "../../../../../sidecar/sessions/protocol/primary.ts";
 import { RecordFile } from "../../../../../sidecar/sessions/store/record-file.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
@@ -16,6 +19,11 @@ function changeUsers(path: string): void {
 test.each([
   { what: "changed while its pod runs", isStopped: false, damage: changeUsers },
   { what: "changed while its pod is stopped", isStopped: true, damage: changeUsers },
+  {
+    what: "given a version that is no number",
+    isStopped: true,
+    damage: (path: string) => writeFileSync(`${path}.format`, "r\n"),
+  },
   {
     what: "truncated",
     isStopped: true,
@@ -57,4 +65,29 @@ test("a store that is too large for one step of its check is opened after the la
   expect(rig.reasonsOf("relief-0")).toEqual([expect.stringContaining("being checked")]);
   await rig.cluster.time.elapse(5_000);
   expect(await rig.read("web-1", "ann")).toBe("a from relief");
+});
+
+test("a relief pod reports for a minute that it has refused calls, and counts them", async () => {
+  const rig = await SharedSessionsRig.start(1);
+  const isOverloaded = () => rig.tiersOf("relief-0").reliefViews[0]?.isOverloaded;
+  // The first write waits for a holder that is silent, and the second has no time to wait.
+  const call: Primary["call"] = Reflect.get(Primary.prototype, "call");
+  const late = vi.spyOn(Primary.prototype, "call");
+  late.mockImplementation(function (this: Primary, caller, keyCall, nowMs) {
+    call.call(this, { ...caller, startByMs: nowMs }, keyCall, nowMs);
+  });
+  onTestFinished(() => late.mockRestore());
+  await rig.write("web-1", "ann", "a");
+  await rig.kill("web-1");
+  const written = await rig.after(
+    Promise.all([1, 2].map(() => rig.sessionsOf("web-0").write("ann", { value: Buffer.of(1) }))),
+  );
+  expect(written).toMatchObject([{ ok: true }, { refusal: { code: "SESSIONS_AWAY" } }]);
+  await rig.cluster.time.elapse(1_000);
+  expect(isOverloaded()).toBe(true);
+  const metrics = createMetrics();
+  collectTierMetrics(rig.tiersOf("relief-0"), metrics);
+  expect(await metrics.expose()).toContain('_overload_refusals_total{tier="web"} 1');
+  await rig.cluster.time.elapse(60_000);
+  expect(isOverloaded()).toBe(false);
 });

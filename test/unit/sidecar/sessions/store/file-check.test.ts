@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { DamagedFileError } from "../../../../../sidecar/sessions/store/checked-table.ts";
 import { checkFile } from "../../../../../sidecar/sessions/store/file-check.ts";
-import { pageBytes } from "../../../../../sidecar/sessions/store/flushed-file.ts";
+import { isIntact, pageBytes } from "../../../../../sidecar/sessions/store/flushed-file.ts";
 import { prepareFile, RecordFile } from "../../../../../sidecar/sessions/store/record-file.ts";
 import { partitionOf } from "../../../../../sidecar/sessions/store/records/index.ts";
 import { SeededRandom } from "../../../../support/seeded-random.ts";
@@ -84,4 +84,11 @@ test("a damaged file is refused, unless it still has exactly what was stored", a
     await file.close();
   }
   expect(refused).toBeGreaterThan(damaged.length / 4);
+});
+
+test("a pod that ends during the check leaves a cleanly closed file intact for the next", async () => {
+  const path = join(temporaryFolder(), "x.mdb");
+  await new RecordFile<number>(path, { pod: "first" }).close();
+  prepareFile(path, { pod: "second" }).next();
+  expect(isIntact(path, "third")).toBe(true);
 });

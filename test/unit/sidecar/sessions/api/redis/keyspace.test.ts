@@ -260,3 +260,10 @@ test("slow scripts that are ready at once let timers run between them", async ()
   await rig.after(Promise.all(["a", "b"].map((it) => keyspace.update(one.keyOf(it), decide))));
   expect(order.slice(0, 3)).toEqual(["script", "timer", "script"]);
 });
+
+test("GETEX returns its value while slow disks refuse the new TTL", async () => {
+  const { one } = await startFronts();
+  await one.apply("k", set("a"));
+  vi.spyOn(one.tier, "change").mockResolvedValueOnce({ type: "refused", reason: "slow" });
+  expect(await one.apply("k", { type: "expire", ttlMs: 1, returnsString: true })).toBe("a");
+});
