@@ -156,7 +156,7 @@ async function ringIs(counts: string, readyPods = "\\d*"): Promise<void> {
   const args = ["-n", namespace, "get", "sts", "sessions-relief", "-o", path];
   await eventually(
     async () => {
-      expect(await kubectlAside(args)).toMatch(new RegExp(`^${readyPods} .*"\\d+ ${counts}"`));
+      expect(await kubectlAside(args)).toMatch(new RegExp(`^${readyPods} .*"\\d+ ${counts} `));
       return true;
     },
     { timeoutMs: 180_000, intervalMs: 500, what: `the ring ${counts}` },
