@@ -5,11 +5,13 @@ import { licences } from "./tools/licences.ts";
 /**
  * The sidecar loads the files of the WebTransport package one by one, and lmdb and sharp have native
  * libraries. The native part of koffi, `@koromix`, also stays beside a bundle. `debug` uses
- * `supports-color` if it finds it, and here it would find that of a development tool.
+ * `supports-color` if it finds it, and here it would find that of a development tool. `pg` names
+ * `pg-native`, which is never loaded.
  */
 export const unbundledPackages = [
   "@fails-components/webtransport",
   "lmdb",
+  "pg-native",
   "sharp",
   "supports-color",
 ];

@@ -48,15 +48,36 @@ spec:
                 - rule: "!has(self.maxProviders) || self.desiredProviders <= self.maxProviders"
                   message: is above maxProviders. Lower desiredProviders or raise maxProviders.
                   fieldPath: .desiredProviders
-                - rule: "!has(self.maxRunning) || self.queue.durability == 'Replicated'"
+                - rule: "!has(self.maxRunning) || self.queue.durability in ['Replicated', 'Postgres']"
                   message: needs one queue for the whole Demand. Remove it, or create the Demand without queue.durability.
                   fieldPath: .maxRunning
-                - rule: "!has(self.rateLimit) || self.queue.durability == 'Replicated'"
+                - rule: "!has(self.rateLimit) || self.queue.durability in ['Replicated', 'Postgres']"
                   message: needs one queue for the whole Demand. Remove it, or create the Demand without queue.durability.
                   fieldPath: .rateLimit
-                - rule: "!has(self.schedules) || size(self.schedules) == 0 || self.queue.durability == 'Replicated'"
+                - rule: "!has(self.schedules) || size(self.schedules) == 0 || self.queue.durability in ['Replicated', 'Postgres']"
                   message: needs one queue for the whole Demand. Remove it, or create the Demand without queue.durability.
                   fieldPath: .schedules
+                - rule: self.queue.durability != 'Postgres' || self.queue.maxItems == 100000
+                  message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
+                  fieldPath: .queue.maxItems
+                - rule: self.queue.durability != 'Postgres' || !has(self.queue.maxItemsPerKey)
+                  message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
+                  fieldPath: .queue.maxItemsPerKey
+                - rule: self.queue.durability != 'Postgres' || self.queue.overflow == 'Refuse'
+                  message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
+                  fieldPath: .queue.overflow
+                - rule: self.queue.durability != 'Postgres' || !has(self.deadLetter.maxItems)
+                  message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
+                  fieldPath: .deadLetter.maxItems
+                - rule: self.queue.durability != 'Postgres' || self.retention.maxItems == 10000
+                  message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
+                  fieldPath: .retention.maxItems
+                - rule: self.queue.durability != 'Postgres' || self.retention.maxBytes == '64Mi'
+                  message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
+                  fieldPath: .retention.maxBytes
+                - rule: self.queue.durability != 'Postgres' || self.retention.keys.maxItems == 100000
+                  message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
+                  fieldPath: .retention.keys.maxItems
               type: object
               required:
                 - contract
@@ -341,7 +362,7 @@ spec:
                     maxBytes:
                       type: string
                       maxLength: 18
-                      description: Most bytes that these items may take. From 1Ki to 16Gi.
+                      description: Most bytes that these items may take. With Postgres, it limits only those that the primary has in memory. From 1Ki to 16Gi.
                       x-kubernetes-validations:
                         - rule: self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$')
                           message: is malformed. Write an amount of bytes such as 64Ki, 256Mi or "1048576".
@@ -365,7 +386,7 @@ spec:
                         - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('168h'))"
                           message: is out of range. Write a duration from 1s to 168h.
                     durability:
-                      description: "What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later."
+                      description: "What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Postgres: all pods share one queue, whose items are rows in your database. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later."
                       x-kubernetes-validations:
                         - rule: self == oldSelf
                           message: cannot be changed. Create a resource with another name, and delete this one when its work is done.
@@ -374,6 +395,7 @@ spec:
                         - Memory
                         - Replicated
                         - Disk
+                        - Postgres
                       default: Replicated
                     standbys:
                       description: "With durability Replicated and without dedicated pods: the sidecars of two workers stand by, and keep the queue while the producers cannot. If false, only the pods that the selector matches keep it."
@@ -654,7 +676,7 @@ spec:
                           default: 24h
                 maxRunning:
                   type: object
-                  description: "How many items may run at once. In a cluster and under `spillway up`, this needs `durability: Replicated`."
+                  description: How many items may run at once. In a cluster and under `spillway up`, this needs durability Replicated or Postgres.
                   properties:
                     demand:
                       type: integer
@@ -670,7 +692,7 @@ spec:
                       format: int32
                 rateLimit:
                   type: object
-                  description: "How fast items are given to providers. Every attempt counts. In a cluster and under `spillway up`, this needs `durability: Replicated`."
+                  description: How fast items are given to providers. Every attempt counts. In a cluster and under `spillway up`, this needs durability Replicated or Postgres.
                   properties:
                     demand:
                       type: object
@@ -717,7 +739,7 @@ spec:
                 schedules:
                   maxItems: 32
                   type: array
-                  description: "Each adds an item at the times of a cron expression. A time is skipped while the item before it waits for its first attempt or runs, and replaces one that waits for a retry. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs `durability: Replicated`."
+                  description: Each adds an item at the times of a cron expression. A time is skipped while the item before it waits for its first attempt or runs, and replaces one that waits for a retry. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs durability Replicated or Postgres.
                   x-kubernetes-validations:
                     - rule: self.all(a, self.exists_one(b, b.name == a.name))
                       message: has a name twice. Give each its own name.
@@ -773,7 +795,7 @@ spec:
                   maximum: 1000000000000
                   format: int64
                 queues:
-                  description: "Number of queues: selected pods whose sidecar uses this generation of the spec. With durability Replicated it is 1 while there is a primary."
+                  description: "Number of queues: selected pods whose sidecar uses this generation of the spec. With durability Replicated or Postgres it is 1 while there is a primary."
                   type: integer
                   minimum: 0
                   maximum: 1000000000000

@@ -1,5 +1,6 @@
 /** The schema of `apps.yaml`: the local programs that take the place of a cluster's pods. */
 import { z } from "zod";
+import { postgresField } from "./demand/postgres-queue.ts";
 import { resourceNamePattern } from "./schema/resource.ts";
 import { refusedWith, tooMany } from "./schema/rule.ts";
 import { labelMap } from "./schema/selector.ts";
@@ -76,6 +77,7 @@ export const appsFile = z
       .min(1)
       .max(64)
       .meta({ description: "The programs. Each replica gets its own sidecar." }),
+    postgres: postgresField.optional(),
   })
   .refine((it) => it.apps.reduce((sum, one) => sum + one.replicas, 0) <= maxReplicasPerFolder, {
     path: ["apps"],

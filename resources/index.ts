@@ -19,6 +19,8 @@ export { conditionReasons, conditionTypes } from "./conditions.ts";
 export type { ConditionReason, ConditionType } from "./conditions.ts";
 export { dedicatedPodCount } from "./demand/dedicated-queue.ts";
 export { type Demand, hasStandbys } from "./demand/demand.ts";
+export { isOneQueue } from "./demand/demand-limits.ts";
+export type { PostgresFiles } from "./demand/postgres-queue.ts";
 export { type DemandStatus, readStoredTerm, type StoredTerm } from "./demand/demand-status.ts";
 export { check, schemas } from "./check.ts";
 export type { Checked } from "./check.ts";

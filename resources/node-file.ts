@@ -1,5 +1,6 @@
 /** The schema of the file from which `spillway run` starts one node. */
 import { z } from "zod";
+import { postgresField } from "./demand/postgres-queue.ts";
 import { refusedWith } from "./schema/rule.ts";
 import { labelMap } from "./schema/selector.ts";
 import { portPattern } from "./tier/session-tier.ts";
@@ -85,6 +86,7 @@ export const nodeFile = z
       description:
         "The zone or rack of a relief node. Replicas go to different zones. It is read when the node becomes a member.",
     }).optional(),
+    postgres: postgresField.optional(),
     admin: formattedField(listenFormat, {
       description: "Where it serves /metrics, /healthz and /readyz. Absent: nowhere.",
     }).optional(),

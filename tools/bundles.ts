@@ -139,7 +139,19 @@ async function bundled(folder: string, options: BuildOptions): Promise<Files> {
   );
 }
 
-const files = { ...(await consolePage()), ...(await programs()), ...(await library()) };
+/** `schemaSql` reads these from beside its own file, which is a chunk of the command. */
+function sqlFiles(): Files {
+  const source = join(top, "sidecar/work/postgres");
+  const names = globSync("sql/*.sql", { cwd: source });
+  return Object.fromEntries(names.map((name) => [`chunks/${name}`, read(source, name)]));
+}
+
+const files = {
+  ...sqlFiles(),
+  ...(await consolePage()),
+  ...(await programs()),
+  ...(await library()),
+};
 for (const [name, text] of Object.entries(files)) {
   const path = join(dist, name);
   mkdirSync(dirname(path), { recursive: true });

@@ -27,6 +27,7 @@ jobs:
           - pods-session-faults
           - pods-sessions
           - pods-three-nodes
+          - postgres
           - python-servers
           - release
           - seeds

@@ -9,6 +9,7 @@ import { printable } from "../printable.ts";
 import { initCommand } from "./init-command.ts";
 import { injectCommand } from "./inject-command.ts";
 import { itemsCommand } from "./items-command.ts";
+import { postgresCommand } from "./postgres-command.ts";
 import { ringCommand, runCommand } from "./run-command.ts";
 import { tableCommand } from "./table-command.ts";
 import { folderHelp } from "../target.ts";
@@ -32,6 +33,7 @@ export function createCommands(context: CommandContext): Command {
   certsCommand(program, context);
   runCommand(program, context);
   ringCommand(program, context);
+  postgresCommand(program, context);
   checkCommand(program, context);
   injectCommand(program, context);
   tableCommand(program, context);

@@ -175,6 +175,8 @@ export interface ReplicationRow {
   readonly backup?: string;
   /** The number of its other pods, which pass their calls on to the primary. */
   readonly forwarders: number;
+  /** Only with durability Postgres. */
+  readonly database?: { readonly problem?: string; readonly countsAgeSeconds?: number };
 }
 
 export interface ScheduleRow {

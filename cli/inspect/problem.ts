@@ -23,6 +23,10 @@ export const problemCodes = [
   "DEMAND_REMOVED",
   /** No pod reports as the primary of a replicated queue, so adds wait. */
   "NO_PRIMARY",
+  /** A pod of a Demand with durability Postgres cannot use its database, or uses another one. */
+  "DATABASE_AWAY",
+  /** The primary of such a Demand has lately needed a second or more to find new rows. */
+  "DATABASE_SLOW",
   /** A replicated queue has no backup, so it would be lost with its primary. */
   "NO_BACKUP",
   /** The backup of a replicated queue does not confirm, and the primary has no new term yet. */

@@ -16,9 +16,11 @@ export interface ReplicationStatus {
    * - `noPrimary`: no primary has reported, so the Demand's numbers are unknown.
    */
   readonly state: "redundant" | "alone" | "stalled" | "noPrimary";
+  /** Only with durability Postgres. The database then stands for the backup. */
+  readonly database?: DemandReport["database"];
 }
 
-type Reported = Pick<DemandReport, "replication">;
+type Reported = Pick<DemandReport, "replication" | "database">;
 
 function newestOf(reports: readonly Reported[]): DemandReport["replication"] {
   const views = reports.flatMap(({ replication }) => replication ?? []);
@@ -49,7 +51,9 @@ export function replicationOf(
   const own = newestOf(withQueue(reports));
   const { term, primary, backup } = own ?? newest;
   const working = own?.isRedundant === true ? "redundant" : "alone";
+  const database = (withQueue(reports)[0] ?? reports[0])?.database;
   return {
+    ...(database && { database }),
     term,
     primary: primary && nameOf(primary),
     backup: backup && nameOf(backup),
@@ -60,6 +64,7 @@ export function replicationOf(
 export function replicationProblems(name: string, status: ReplicationStatus): Problem[] {
   const { state, primary, backup = "" } = status;
   const queue = `The queue of the Demand ${name}`;
+  if (status.database !== undefined) return primaryProblems(queue, status);
   const authority = "check that the operator or spillway up runs";
   if (state === "noPrimary") {
     const why =
@@ -80,4 +85,40 @@ export function replicationProblems(name: string, status: ReplicationStatus): Pr
     "If one runs, check that the two reach each other and have free " +
     "memory";
   return [problem("NO_BACKUP", text)];
+}
+
+/** The problems of a primary whose queue is in a database. */
+function primaryProblems(
+  queue: string,
+  { state, primary, database }: ReplicationStatus,
+): Problem[] {
+  if (state === "noPrimary" && database?.problem === undefined) {
+    const text = `${queue} has no primary, so its items wait. A pod takes over within seconds`;
+    return [problem("NO_PRIMARY", text)];
+  }
+  if (state === "stalled") {
+    const text = `${queue} stands still, because its database does not respond to ${primary}`;
+    return [problem("DATABASE_AWAY", text)];
+  }
+  const slowness = database?.slowness?.replace(/\.$/, "");
+  return slowness === undefined ? [] : [problem("DATABASE_SLOW", `${queue} is slow. ${slowness}`)];
+}
+
+/** The pods of a Demand that cannot use its database, or that use different ones. */
+export function databaseProblems(
+  name: string,
+  pods: readonly { readonly pod: string; readonly database: DemandReport["database"] }[],
+): Problem[] {
+  const byCause = Map.groupBy(pods, ({ database }) => database?.problem);
+  const problems = [...byCause].flatMap(([cause, own]) => {
+    const at = own.map(({ pod }) => pod).join(", ");
+    return cause === undefined ? [] : `The Demand ${name} at ${at}: ${cause.replace(/\.$/, "")}`;
+  });
+  const queues = Map.groupBy(pods, ({ database }) => database?.queueId);
+  queues.delete(undefined);
+  if (queues.size > 1) {
+    const which = [...queues.values()].map(([first]) => first?.pod).join(" and ");
+    problems.push(`${which} have the Demand ${name} in different databases. Give them one address`);
+  }
+  return problems.map((text) => problem("DATABASE_AWAY", text));
 }

@@ -82,8 +82,12 @@ function formatProviders({ connectedProviders, desiredProviders }: DemandStatus)
     : `${connectedProviders} of ${desiredProviders} providers`;
 }
 
-function formatReplication({ state, primary, backup }: ReplicationStatus): string {
+function formatReplication({ state, primary, backup, database }: ReplicationStatus): string {
   if (state === "noPrimary") return "no report of a primary";
+  if (database !== undefined) {
+    const ageSeconds = Math.round(database.countsAgeSeconds ?? 0);
+    return `primary ${primary}, in PostgreSQL${ageSeconds > 15 ? `, counted ${ageSeconds} s ago` : ""}`;
+  }
   return `primary ${primary}, ${state === "alone" ? "no backup" : `backup ${backup}`}`;
 }
 

@@ -2,6 +2,7 @@
 import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import { type Problem, problem } from "./problem.ts";
 import {
+  databaseProblems,
   replicationOf,
   replicationProblems,
   type ReplicationStatus,
@@ -47,7 +48,7 @@ export interface DemandStatus {
   /** Summed over the queues whose attempts keep failing, if there are any. */
   readonly failing?: DemandReport["failing"];
   readonly schedules?: DemandReport["schedules"];
-  /** Only with `durability: Replicated`. */
+  /** Only with durability Replicated or Postgres. */
   readonly replication?: ReplicationStatus;
 }
 
@@ -115,6 +116,7 @@ export function workStatus(
           hasContractMismatch(name, reports) || isReportedElsewhere(demand, "providers");
         return [
           ...(isShown === true ? replicationProblems(name, replication) : []),
+          ...(isShown === true ? databaseProblems(name, databasesOf(name, observed)) : []),
           ...demandProblems(demand, queues, isExplained),
           ...keyProblems(demand.name, queues.filter(isActive)),
           // The items of a removed demand cannot be redriven.
@@ -127,6 +129,13 @@ export function workStatus(
       ...observed.flatMap((one) => peerProblems(one, observed)),
     ],
   };
+}
+
+function databasesOf(demand: string, observed: readonly ObservedSidecar[]) {
+  return observed.flatMap(({ name: pod, report }) => {
+    const own = report.ok ? report.demands.find(({ name }) => name === demand) : undefined;
+    return own === undefined ? [] : { pod, database: own.database };
+  });
 }
 
 function sumDemand(name: string, all: readonly DemandReport[]): DemandStatus {

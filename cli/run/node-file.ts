@@ -14,11 +14,13 @@ import { errorMessage } from "../../runtime/error-message.ts";
 import type { StandaloneNode } from "../../sidecar/process/standalone.ts";
 import type { HostEnvironment } from "../host-environment.ts";
 import {
+  databaseProblems,
   fieldProblem,
   loadManifests,
   LocalError,
   type LocatedDocument,
   parseLocatedDocuments,
+  postgresFilesAt,
   type Problem,
   problemOf,
   redisProblems,
@@ -51,12 +53,13 @@ export function readNodeFile(file: string): LocatedNode {
   }
   const checked = check(schemas.node, document.value);
   if (!checked.ok) throw invalid(...checked.refusals.map((it) => problemOf(document, it)));
-  const { credentials, folder, manifests } = checked.value;
+  const { credentials, folder, manifests, postgres } = checked.value;
   const at = (path: string): string => (isAbsolute(path) ? path : join(dirname(file), path));
   const node = {
     ...checked.value,
     folder: resolve(at(folder)),
     manifests: at(manifests),
+    postgres: postgres && postgresFilesAt(dirname(file), postgres),
     credentials: {
       certificateFile: at(credentials.certificateFile),
       privateKeyFile: at(credentials.privateKeyFile),
@@ -87,6 +90,7 @@ export async function loadNode(
   });
   if (isSidecar)
     problems.push(...redisProblems(manifests, { name: node.name, labels: node.labels ?? {} }));
+  problems.push(...databaseProblems(work.demands, node.postgres, "the node's file"));
   for (const { resource, document: manifest } of work.demands) {
     if (resource.spec.queue.durability !== "Replicated") continue;
     problems.push(fieldProblem(manifest, ["spec", "queue", "durability"], needsAuthority));
@@ -103,7 +107,7 @@ export async function loadNode(
 
 const needsAuthority = {
   problem: "is Replicated, which needs the operator or spillway up to choose the primary",
-  remedy: "Remove it, and this node stores its own queue on disk.",
+  remedy: "Remove it, and this node stores its own queue on disk. Or write Postgres.",
 };
 
 function tierResource(tier: SessionTier, { roles, zone }: NodeFile, front: boolean) {

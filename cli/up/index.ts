@@ -22,3 +22,4 @@ export { startFolder } from "./start-folder.ts";
 export type { UpOptions } from "./start-folder.ts";
 export type { StateRoots } from "./state/state-folder.ts";
 export { notRunning, folderEndpoints, requireRun, runStatus, statusOf } from "./status.ts";
+export { databaseProblems, postgresFilesAt } from "./load/postgres-files.ts";

@@ -39,6 +39,7 @@ import { makeClusterCredentials, makeNodeCredentials } from "./state/credentials
 import { bootId, killLeftovers, isAlive } from "./state/leftovers.ts";
 import { reserveDiscoveryPort } from "./supervise/discovery-port.ts";
 import { unusedStateWarning } from "./folder-name.ts";
+import { prepareDatabase } from "./state/database.ts";
 import { loadFolder, needsRelief, outlivesRun } from "./load/load-folder.ts";
 import { LocalError } from "./local-error.ts";
 import type { Output } from "./output.ts";
@@ -110,6 +111,7 @@ const programPollMs = 50;
  */
 export async function startFolder(options: UpOptions): Promise<RunningFolder> {
   const loaded = await loadFolder(options.folder, options.environment);
+  await prepareDatabase(loaded);
   for (const warning of loaded.contractWarnings) options.output.event("warn", warning);
   const [stateFolder = ""] = stateFolderCandidates(loaded.folder, options.stateRoots);
   const { persistentFolder: persistentRoot } = options.stateRoots;

@@ -30,6 +30,7 @@ export type { AcceptedAdd, FailedAdd } from "./work/add-many.ts";
 export type { HandlerContext, OutcomeHandler } from "./work/demand.ts";
 export type { ItemHandle, ResultOptions } from "./work/item-handle.ts";
 export type { WorkItemOptions } from "./work/item-options.ts";
+export type { SqlClient, TransactionItemOptions } from "./work/sql-add.ts";
 export type { DemandOptions, DemandSettingsOptions } from "./work/demand-options.ts";
 export type { ItemStatus } from "./work/lookups.ts";
 export type { ApplicationError, Outcome, SystemError } from "./work/outcome.ts";

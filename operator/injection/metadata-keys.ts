@@ -31,6 +31,10 @@ export const podAnnotations: Readonly<Record<string, Format>> = {
     /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/,
     "the name of a volume",
   ),
+  [annotations.postgresSecret]: matching(
+    /^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$/,
+    "the name of a Secret",
+  ),
 };
 
 /** Marks a mirror pod, the kubelet's read-only copy of a static pod. */

@@ -38,6 +38,8 @@ export const annotations = {
    * The name of the pod's volume that stores queues with durability `Disk` beyond the pod's life.
    */
   stateVolume: "spillway.dev/state-volume",
+  /** The name of the Secret with the address of the pod's database, for durability `Postgres`. */
+  postgresSecret: "spillway.dev/postgres-secret",
   /** On a relief StatefulSet: the epoch, the current and next size, the pods and their places. */
   ring: "spillway.dev/ring",
   /** On the Lease: the uid of the ServiceAccount that the holder uses. */

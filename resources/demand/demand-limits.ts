@@ -6,7 +6,7 @@ import { z } from "zod";
 import { celRule, hasUniqueNames, refusedWith, sameNames, uniqueNames } from "../schema/rule.ts";
 import { formattedField, type StringFormat } from "../schema/string-format.ts";
 
-const needs = "In a cluster and under `spillway up`, this needs `durability: Replicated`.";
+const needs = "In a cluster and under `spillway up`, this needs durability Replicated or Postgres.";
 
 const count = (description: string) => z.int().min(1).max(1_000_000).meta({ description });
 
@@ -99,10 +99,15 @@ type Spec = { readonly queue: { readonly durability: string } } & {
   readonly [Field in (typeof fields)[number]]?: object | undefined;
 };
 
-/** The rule that these fields need `Replicated`, for zod's `superRefine` and in CEL. */
+/** Whether all pods of a Demand have one queue. */
+export function isOneQueue({ queue }: Pick<Spec, "queue">): boolean {
+  return queue.durability === "Replicated" || queue.durability === "Postgres";
+}
+
+/** The rule that these fields need one queue, for zod's `superRefine` and in CEL. */
 export const needsReplicated = {
   refine: (spec: Spec, context: z.core.$RefinementCtx): void => {
-    if (spec.queue.durability === "Replicated") return;
+    if (isOneQueue(spec)) return;
     const { error: message, params } = refusedWith(notReplicated);
     for (const field of fields) {
       const value = spec[field];
@@ -112,7 +117,7 @@ export const needsReplicated = {
   },
   rules: fields.map((field) => {
     const isEmpty = field === "schedules" ? " || size(self.schedules) == 0" : "";
-    const rule = `!has(self.${field})${isEmpty} || self.queue.durability == 'Replicated'`;
+    const rule = `!has(self.${field})${isEmpty} || self.queue.durability in ['Replicated', 'Postgres']`;
     return celRule(rule, notReplicated, field);
   }),
 };

@@ -70,7 +70,7 @@ export const demandStatus = z
     observedGeneration: generationField.optional(),
     selectedPods: countField("Pods that the selector matches."),
     queues: countField(
-      "Number of queues: selected pods whose sidecar uses this generation of the spec. With durability Replicated it is 1 while there is a primary.",
+      "Number of queues: selected pods whose sidecar uses this generation of the spec. With durability Replicated or Postgres it is 1 while there is a primary.",
     ),
     term: term.optional(),
     items: items.optional(),

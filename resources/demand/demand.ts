@@ -3,12 +3,14 @@ import { z } from "zod";
 import { contractField } from "./contract.ts";
 import { dedicatedField, dedicatedRules } from "./dedicated-queue.ts";
 import {
+  isOneQueue,
   maxRunningField,
   needsReplicated,
   rateLimitField,
   schedulesField,
 } from "./demand-limits.ts";
 import { demandStatus } from "./demand-status.ts";
+import { postgresRules } from "./postgres-queue.ts";
 import { durationField } from "../schema/duration.ts";
 import { notAbove } from "../schema/order.ts";
 import { quantityField } from "../schema/quantity.ts";
@@ -94,10 +96,13 @@ const queue = (defaultDurability: "Replicated" | "Disk") =>
         description:
           "Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue.",
       }),
-      maxBytes: quantityField("Most bytes that these items may take.", {
-        min: "1Ki",
-        max: "16Gi",
-      }).default("256Mi"),
+      maxBytes: quantityField(
+        "Most bytes that these items may take. With Postgres, it limits only those that the primary has in memory.",
+        {
+          min: "1Ki",
+          max: "16Gi",
+        },
+      ).default("256Mi"),
       overflow: z.enum(["Refuse", "Wait"]).default("Refuse").meta({
         description:
           "What happens to a new item when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room.",
@@ -107,11 +112,11 @@ const queue = (defaultDurability: "Replicated" | "Disk") =>
         { min: "1s", max: "168h" },
       ).optional(),
       durability: z
-        .enum(["Memory", "Replicated", "Disk"])
+        .enum(["Memory", "Replicated", "Disk", "Postgres"])
         .default(defaultDurability)
         .meta({
           description:
-            "What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later.",
+            "What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Postgres: all pods share one queue, whose items are rows in your database. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later.",
           "x-kubernetes-validations": [immutable],
         }),
       standbys: z.boolean().default(true).meta({
@@ -213,7 +218,7 @@ const fields = z.strictObject({
 });
 
 function withMaxProviders(spec: z.output<typeof fields>) {
-  if (spec.queue.durability === "Replicated") return providers.fill(spec);
+  if (isOneQueue(spec)) return providers.fill(spec);
   const { maxProviders = Math.max(maxProvidersOfOwnQueue, spec.desiredProviders) } = spec;
   return { ...spec, maxProviders };
 }
@@ -221,6 +226,7 @@ function withMaxProviders(spec: z.output<typeof fields>) {
 export const demandSpec = fields
   .superRefine(providers.refine)
   .superRefine(needsReplicated.refine)
+  .superRefine(postgresRules.refine)
   .transform(withMaxProviders)
   .meta({
     description: "What work is asked for, which pods ask for it, and the limits of their queue.",
@@ -229,6 +235,7 @@ export const demandSpec = fields
     "x-kubernetes-validations": [
       ...providers.meta["x-kubernetes-validations"],
       ...needsReplicated.rules,
+      ...postgresRules.rules,
     ],
   });
 
@@ -239,13 +246,14 @@ export const demandResource = resource({
 });
 
 /**
- * A Demand under `spillway run`, where nobody could choose a primary. Each node has its own queue,
- * and limits and schedules hold for that.
+ * A Demand under `spillway run`, where only a database could choose a primary. Otherwise each node
+ * has its own queue, and limits and schedules hold for that.
  */
 export const standaloneDemandResource = demandResource.extend({
   spec: fields
     .extend({ queue: queue("Disk").prefault({}) })
     .superRefine(providers.refine)
+    .superRefine(postgresRules.refine)
     .transform(withMaxProviders),
 });
 

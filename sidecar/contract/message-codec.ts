@@ -2,7 +2,14 @@
  * Codecs and descriptor sets for the SDK. The SDK is generic in its message types, and the casts
  * that this needs are confined to this file.
  */
-import { create, createRegistry, fromBinary, ScalarType, toBinary } from "@bufbuild/protobuf";
+import {
+  create,
+  createRegistry,
+  fromBinary,
+  ScalarType,
+  toBinary,
+  toJsonString,
+} from "@bufbuild/protobuf";
 import type { DescFile, DescMessage, Message, MessageInitShape } from "@bufbuild/protobuf";
 import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
@@ -25,6 +32,8 @@ export interface MessageCodec<M> {
   toBinary(message: M): Uint8Array;
   /** @throws {Error} if the bytes are not a valid message of this type. */
   fromBinary(bytes: Uint8Array): M;
+  /** The JSON text of what `toBinary` has returned. */
+  toJson(bytes: Uint8Array): string;
 }
 
 /** protobuf-es counts two levels for each level of a Struct. */
@@ -65,6 +74,8 @@ export function messageCodec<M>(
       if (excess !== undefined) throw new Error(`the message ${excess}`);
       return shapeOf(fromBinary(schema, bytes, { recursionLimit }));
     },
+    toJson: (bytes) =>
+      toJsonString(schema, fromBinary(schema, bytes, { recursionLimit }), { registry }),
   };
 }
 
@@ -102,6 +113,7 @@ export function jsonCodec<M>(typeName: string): MessageCodec<M> {
     create: (input) => input as M,
     toBinary: (value) => Buffer.from(JSON.stringify(value) ?? "null"),
     fromBinary: (bytes) => JSON.parse(decoder.decode(bytes)) as M,
+    toJson: (bytes) => decoder.decode(bytes),
   };
 }
 

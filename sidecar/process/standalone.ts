@@ -53,6 +53,9 @@ export interface StandaloneNode extends Pick<NodeConfig, "resources" | "descript
   readonly peers: readonly string[];
   readonly folder: string;
   readonly admin?: string | undefined;
+  readonly postgres?:
+    | { readonly uriFile: string; readonly caFile?: string | undefined }
+    | undefined;
   /** The sockets that it opens in its folder. */
   readonly sockets: readonly ("app" | "redis" | "ops")[];
 }
@@ -172,6 +175,7 @@ function nodeConfigOf(
         passive: name === undefined,
       },
     },
+    postgres: node.postgres,
     resources,
     descriptorSets,
   });

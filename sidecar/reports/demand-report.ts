@@ -18,6 +18,7 @@ export interface DemandReport extends Omit<Plain<Message>, "schedules"> {
 }
 
 export type ItemCounts = NonNullable<Plain<Message>["counts"]>;
+export type DatabaseReport = NonNullable<DemandReport["database"]>;
 export type ReplicationReport = NonNullable<DemandReport["replication"]>;
 
 /** @returns undefined if the message has no counts. */

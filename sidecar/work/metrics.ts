@@ -1,7 +1,7 @@
 /** The metrics of a node's queues, pools and peers. */
 import type { ScheduleStatus } from "./items/schedules.ts";
 import type { DemandSnapshot, DemandTotals, ItemTimes } from "./core/snapshot.ts";
-import type { ReplicationReport } from "../reports/demand-report.ts";
+import type { DatabaseReport, ReplicationReport } from "../reports/demand-report.ts";
 import { declareMetrics, type Handles, type Metrics } from "../../runtime/index.ts";
 import type { Node } from "./node.ts";
 
@@ -164,6 +164,18 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
     help: "Only at the primary of a Replicated queue: 1 while its backup has every change, else 0.",
     labels: demand,
   },
+  databaseUp: {
+    kind: "gauge",
+    name: "spillway_demand_database_up",
+    help: "Only with durability Postgres: 1 while this pod can use the database, else 0.",
+    labels: demand,
+  },
+  countsAge: {
+    kind: "gauge",
+    name: "spillway_demand_counts_age_seconds",
+    help: "Only at the primary of a queue in PostgreSQL: the time since its rows were counted.",
+    labels: demand,
+  },
   deadLettersDropped: {
     kind: "counter",
     name: "spillway_demand_dead_letters_dropped_total",
@@ -242,7 +254,7 @@ const demandGauges = [
   "deficit",
 ] as const satisfies readonly (keyof NodeHandles)[];
 
-const replicationGauges = ["primary", "term", "redundant"] as const;
+const replicationGauges = ["primary", "term", "redundant", "databaseUp", "countsAge"] as const;
 
 /** @returns a listener that records the times of a Demand's items in the histograms. */
 export function observeItemTimes(handles: NodeHandles): (name: string, times: ItemTimes) => void {
@@ -267,7 +279,8 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
       const snapshot = host.snapshot();
       count(handles, name, { now: snapshot.totals, before: previousTotals.get(name) });
       previousTotals.set(name, snapshot.totals);
-      const { replication } = snapshot;
+      const { replication, database } = snapshot;
+      if (database !== undefined) setDatabase(handles, name, database);
       if (replication !== undefined) setReplication(handles, name, replication);
       if (replication !== undefined && replication.role !== "primary") continue;
       for (const [state, count] of Object.entries(snapshot.counts)) {
@@ -294,6 +307,12 @@ function setReplication(handles: NodeHandles, name: string, view: ReplicationRep
   handles.primary.set(labels, Number(view.role === "primary"));
   handles.term.set(labels, view.term ?? 0);
   if (view.isRedundant !== undefined) handles.redundant.set(labels, Number(view.isRedundant));
+}
+
+function setDatabase(handles: NodeHandles, name: string, view: DatabaseReport): void {
+  const [labels, { problem, countsAgeSeconds }] = [{ demand: name }, view];
+  handles.databaseUp.set(labels, Number(problem === undefined));
+  if (countsAgeSeconds !== undefined) handles.countsAge.set(labels, countsAgeSeconds);
 }
 
 function setSchedules(handles: NodeHandles, name: string, schedules: ScheduleStatus[]): void {

@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- NAME [PART…] [--size small|real] [--json FILE [--update]]`: runs one benchmark,
- * prints its table and saves it. `control`, `sessions`, `redis` and `work` have parts. With
- * `--update`, the figures of other parts stay in the file.
+ * prints its table and saves it. `control`, `sessions`, `redis`, `postgres` and `work` have
+ * parts. With `--update`, the figures of other parts stay in the file.
  * Exit 0 also when a goal is missed (the file says so), 1 when it could not run.
  */
 import { spawnSync } from "node:child_process";
@@ -17,6 +17,7 @@ const benches: Readonly<Record<string, () => Promise<{ runBench: BenchRun }>>> =
   idle: () => import("./idle/index.ts"),
   operator: () => import("./operator/index.ts"),
   pods: () => import("./pods/index.ts"),
+  postgres: () => import("./postgres/index.ts"),
   redis: () => import("./redis/index.ts"),
   sessions: () => import("./sessions/index.ts"),
   sidecar: () => import("./sidecar/index.ts"),

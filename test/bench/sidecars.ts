@@ -20,6 +20,8 @@ export interface SidecarsPlan {
   readonly manifests: readonly Json[];
   /** Further arguments of `spillway up`. @default [] */
   readonly flags?: readonly string[];
+  /** The address of the database, for Demands with durability Postgres. */
+  readonly postgresUri?: string | undefined;
   /** The built checkout whose command runs. @default this one */
   readonly checkout?: string;
 }
@@ -40,12 +42,14 @@ export interface Sidecars {
  */
 export async function startSidecars(
   spawn: Spawn,
-  { programs, manifests, flags = [], checkout = repository }: SidecarsPlan,
+  { programs, manifests, flags = [], postgresUri, checkout = repository }: SidecarsPlan,
 ): Promise<Sidecars> {
   const folder = mkdtempSync(join(tmpdir(), "sw-bench-"));
   const command = ["sleep", "3600"];
   const apps = programs.map((name) => ({ name, labels: { app: name }, command }));
-  writeFileSync(join(folder, "apps.yaml"), stringify({ apps }));
+  const postgres = postgresUri === undefined ? undefined : { uriFile: "db.uri" };
+  if (postgresUri !== undefined) writeFileSync(join(folder, "db.uri"), postgresUri);
+  writeFileSync(join(folder, "apps.yaml"), stringify({ apps, postgres }));
   writeFileSync(join(folder, "resources.yaml"), manifests.map((it) => stringify(it)).join("---\n"));
   const up = spawn(process.execPath, [join(checkout, "dist/cli/main.js"), "up", folder, ...flags]);
   const exited = once(up, "exit");

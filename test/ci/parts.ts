@@ -44,6 +44,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
     `SEED=${seed} npm run test:programs -- redis/listener streams/bad-input`,
     simulate("sessions", 1_000),
     simulate("queues", 500),
+    simulate("table", 500),
     ...["dedicated", "membership", "repeats", "work"].map((name) => simulate(name, 100)),
   ],
   tortures: [
@@ -54,10 +55,15 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
     "npm run torture -- streams --kills 40",
     "npm run torture -- operations",
   ],
+  postgres: [
+    "npm run torture -- postgres",
+    "npm run torture -- postgres --kills 24 --without-fence | grep -E 'ran again|ran before'",
+    "POSTGRES_PROGRAMS=$NEWEST_POSTGRES/bin npm run test:programs -- postgres/ clients/contract",
+  ],
   // This only checks that the benchmarks run. Their speed on a shared machine means little.
   benchmarks: [
     getKubernetes,
-    ..."table transport sidecar idle work control operator pods sessions redis console"
+    ..."table transport sidecar idle work control operator pods sessions redis postgres console"
       .split(" ")
       .map((name) => `npm run bench -- ${name} --size small`),
   ],

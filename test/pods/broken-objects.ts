@@ -29,6 +29,7 @@ const workers = {
   together: "does",
   heavy: "holds",
   walled: "does",
+  unplugged: "does",
 } as const;
 
 /** Items that are added to the queues, once their first figures were read. */
@@ -159,6 +160,8 @@ export const firstObjects: readonly object[] = [
       schema: { configMapRef: { name: "nowhere", key: "nowhere.binpb" } },
     },
   }),
+  pod("unplugged", ["facts.ts", "stay"]),
+  ...both("unplugged", { selector: podsOf("unplugged"), queue: { durability: "Postgres" } }),
   demand("unselected", { selector: podsOf("nobody") }),
   programPod("bare", {
     run: ["many-workers.ts"],

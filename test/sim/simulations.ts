@@ -5,6 +5,7 @@ import { groupOfOneBreaks } from "./breaks/group-of-one-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { replicationBreaks } from "./breaks/replication-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
+import { tableBreaks } from "./breaks/table-breaks.ts";
 import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
 import { workBreaks } from "./breaks/work-breaks.ts";
 
@@ -34,6 +35,10 @@ export const simulations = {
       return (seed: number) =>
         ((seed % 1_000) % 7 === 0 ? runValkeySimulation : runSessionsSimulation)(seed);
     },
+  },
+  table: {
+    breaks: tableBreaks,
+    load: async () => (await import("./table/scenario.ts")).runTableSimulation,
   },
   valkey: {
     breaks: valkeyBreaks,

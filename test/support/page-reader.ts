@@ -148,7 +148,7 @@ export function nameOf(page: string, { line }: { readonly line: number }): strin
     .split("\n")
     .slice(0, line - 1)
     .findLast((text) => text !== "");
-  return /`([\w/.-]+\.(?:proto|py|ts|yaml))`[^`]*:$/.exec(before ?? "")?.[1];
+  return /`([\w/.-]+\.(?:proto|py|sql|ts|yaml))`[^`]*:$/.exec(before ?? "")?.[1];
 }
 
 function isInstallStep({ text }: Block): boolean {
@@ -162,11 +162,14 @@ export function installStep(path: string): string {
   return steps[0]?.text ?? "";
 }
 
-/** Follows a page, except for its `installStep`: the terminal's folder must be prepared. */
-export async function followPage(path: string, terminal: Terminal): Promise<void> {
+/**
+ * Follows a page, except for its `installStep`: the terminal's folder must be prepared.
+ * @param until the heading at which it stops. @default none
+ */
+export async function followPage(path: string, terminal: Terminal, until?: string): Promise<void> {
   const reader = new Reader(terminal);
   onTestFinished(() => reader.pressCtrlC());
-  const page = readFileSync(join(top, path), "utf8");
+  const [page = ""] = readFileSync(join(top, path), "utf8").split(`\n## ${until}\n`);
   const blocks = blocksOf(page).filter((block) => !isInstallStep(block));
   for (const [index, block] of blocks.entries()) {
     const { language, text } = block;

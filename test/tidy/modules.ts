@@ -54,9 +54,11 @@ export const workLayers = [
   "queue",
   "provider",
   "replication",
+  "window",
   "log",
   "service",
   "wire",
+  "postgres",
   "host",
   "pods",
   "api/http",
@@ -89,6 +91,19 @@ const engines: readonly Module[] = [
       "sidecar/work/core",
       "sidecar/work/items",
       "sidecar/work/queue",
+      "sidecar/terms",
+    ],
+    messages,
+  ),
+  pureModule(
+    "sidecar/work/window",
+    [
+      "proto/gen",
+      "runtime/pure",
+      "sidecar/work/core",
+      "sidecar/work/items",
+      "sidecar/work/queue",
+      "sidecar/work/replication",
       "sidecar/terms",
     ],
     messages,
@@ -143,7 +158,7 @@ const sidecarModules: readonly Module[] = [
       "sidecar/reports",
       "sidecar/terms",
     ],
-    ["@bufbuild/protobuf", "fastify"],
+    ["@bufbuild/protobuf", "fastify", "pg"],
   ),
   ioModule("sidecar/sessions/store", basics, ["lmdb", "iovalkey"]),
   ioModule(
@@ -321,6 +336,7 @@ export const modules: readonly Module[] = [
   ioModule(
     "cli",
     [
+      "sidecar/work/postgres/index.ts",
       "proto/gen",
       "runtime/pure",
       "runtime",

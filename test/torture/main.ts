@@ -2,6 +2,7 @@
 import { parseArgs } from "node:util";
 import { runCampaign } from "../linearizability/campaign.ts";
 import { runOperations } from "./operations.ts";
+import { torturePostgres } from "./postgres.ts";
 import { tortureSessions } from "./sessions.ts";
 import { tortureStreams } from "./streams.ts";
 import { tortureTable } from "./table.ts";
@@ -19,6 +20,7 @@ const { positionals, values } = parseArgs({
     relays: { type: "string", default: "0" },
     seed: { type: "string", default: "1" },
     "own-pids": { type: "boolean", default: false },
+    "without-fence": { type: "boolean", default: false },
   },
 });
 const [kills, seed] = [Number(values.kills ?? 30), Number(values.seed)];
@@ -119,9 +121,19 @@ function linearizability(): Promise<boolean> {
   });
 }
 
+function postgres(): Promise<boolean> {
+  return torturePostgres({
+    faults: Number(values.kills ?? 100),
+    seed,
+    hasFence: !values["without-fence"],
+    print: (line) => process.stdout.write(`${line}\n`),
+  });
+}
+
 const tortures: Readonly<Record<string, () => Promise<boolean>>> = {
   linearizability,
   operations,
+  postgres,
   sessions,
   streams,
   table,
@@ -136,6 +148,7 @@ if (torture === undefined) {
       "       npm run torture -- linearizability [--histories N] [--relief 3,5] [--seed N]\n" +
       "                                          [--relays N]\n" +
       "       npm run torture -- streams [--kills N] [--seed N]\n" +
+      "       npm run torture -- postgres [--kills N] [--seed N] [--without-fence]\n" +
       "       npm run torture -- operations [--count N] [--seed N]\n",
   );
   process.exit(2);

@@ -17,14 +17,20 @@ const questions: Readonly<Record<string, string>> = {
   sidecar: "What a sidecar costs that has nothing to do, and how long it takes to be ready.",
   sessions:
     "Whether shared sessions are consistent, what that costs beside Redis, and how long calls wait after a fault.",
+  overload: "What a burst does to a small tier, and whether one connection orders its scripts.",
   redis:
     "What a program gets through the Redis protocol, beside `redis-server`, and what a search costs.",
   table:
     "A session read or written, beside caches in one process, an embedded database and servers.",
   transport: "A message on a peer connection, with mutual TLS, beside plain TCP and gRPC.",
   work: "An item from end to end, beside two queue servers. Lines with `Replicated` measure the default. Those that name no durability measure `Memory`.",
+  postgres:
+    "How fast a queue in PostgreSQL drains, beside three others on the same server, and what ten million rows change.",
   console: "What an open console costs a busy sidecar.",
 };
+
+/** The reports that are parts of another benchmark. */
+const commands: Readonly<Record<string, string>> = { overload: "sessions overload scripts writes" };
 
 /** Finds the report of a benchmark; undefined when none is saved. */
 export type FindReport = (name: string) => BenchReport | undefined;
@@ -46,7 +52,7 @@ function section(name: string, question: string, report: BenchReport): string {
   const rows = report.rows.map((row) => [row.case, row.system, figure(row.median), row.unit]);
   return `## ${name[0]?.toUpperCase() ?? ""}${name.slice(1)}
 
-${question} \`npm run bench -- ${name}\`, size ${report.size}; ${machine.cpu}, ${machine.cores} cores, Node
+${question} \`npm run bench -- ${commands[name] ?? name}\`, size ${report.size}; ${machine.cpu}, ${machine.cores} cores, Node
 ${machine.node}, Linux ${machine.kernel}.
 
 ${table(["goal", "value", "target", ""], goals)}

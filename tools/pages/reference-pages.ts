@@ -84,6 +84,8 @@ const systemOutcomes: Readonly<Record<SystemCode, string>> = {
   DEADLINE_EXCEEDED: "The item's deadline passed before it had a result.",
   ATTEMPTS_EXHAUSTED:
     "All attempts failed without an error from the application: the leases expired, or the workers were lost.",
+  INVALID_PAYLOAD:
+    "The item was added in SQL, and its request does not fit the Demand's contract. It is dead.",
   DEMAND_REMOVED: "The Demand was removed before the item had finished.",
   SHUTDOWN: "The program or sidecar with the queue stopped before the item had a result.",
 };

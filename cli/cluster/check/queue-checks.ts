@@ -35,6 +35,7 @@ export function checkQueues(objects: QueueObjects): CheckLine[] {
   const workloads = Map.groupBy(all, namespaceOf);
   const replicated: string[] = [];
   const onDisk: string[] = [];
+  const inDatabase: CheckLine[] = [];
   for (const demand of objects.demands) {
     const { selector, queue } = demand.spec ?? {};
     const { durability = "Replicated", dedicated, standbys = true } = queue ?? {};
@@ -52,6 +53,10 @@ export function checkQueues(objects: QueueObjects): CheckLine[] {
     const selected = (workloads.get(namespace) ?? []).filter(({ spec }) =>
       selects(selector, spec?.template?.metadata?.labels ?? {}),
     );
+    if (durability === "Postgres") {
+      inDatabase.push(...databaseLines(name, pods, selected, objects.capabilities));
+      continue;
+    }
     const workers = objects.capabilities.filter((it) => routeOf(it) === routeOf(demand));
     const others = (running.get(namespace) ?? []).filter((it) => !pods.includes(it));
     if (standbys && workers.some((it) => mayStandBy(it, others, selected))) continue;
@@ -63,7 +68,34 @@ export function checkQueues(objects: QueueObjects): CheckLine[] {
   return [
     ...warning(replicated, "all their pods are gone at once", keepAnotherPod),
     ...warning(onDisk, "a pod ends with its disk", `Set the annotation ${annotations.stateVolume}`),
+    ...inDatabase.slice(0, maxListed),
   ];
+}
+
+/** Rows outlive all pods, but only a pod of the Demand hands them to workers. */
+function databaseLines(
+  name: string,
+  pods: readonly Pod[],
+  workloads: readonly KindedWorkload[],
+  capabilities: readonly OwnResource[],
+): CheckLine[] {
+  const line = (text: string): CheckLine[] => [
+    { status: "warning", subject: "queues", text: `${text} See docs/postgres.md.` },
+  ];
+  const pod = pods.find(({ metadata }) => !metadata.annotations?.[annotations.postgresSecret]);
+  if (pod !== undefined) {
+    const remedy = `Set the annotation ${annotations.postgresSecret}.`;
+    return line(`the pod ${pod.metadata.name} has no database for the Demand ${name}. ${remedy}`);
+  }
+  const lasting = pods.filter((it) => !isOwnedBy(it, "Job"));
+  const staying = workloads.filter((it) => !scalesToZero(it, capabilities));
+  const isUnowned = (it: Pod): boolean => !workloads.some((owner) => isOfWorkload(it, owner));
+  if (pods.length + workloads.length === 0 || staying.length > 0 || lasting.some(isUnowned))
+    return [];
+  return line(
+    `all pods of the Demand ${name} can end. Its rows then wait, and start no worker. Let its ` +
+      "selector match a pod that always runs.",
+  );
 }
 
 function warning(found: readonly string[], when: string, remedy: string): CheckLine[] {
@@ -112,17 +144,22 @@ function whyAllPodsEnd(
   return undefined;
 }
 
-function whyWorkloadEmpties(
-  workload: KindedWorkload,
-  capabilities: readonly OwnResource[],
-): string | undefined {
-  const { kind, metadata, spec: { replicas = 1, strategy } = {} } = workload;
+function scalesToZero(workload: KindedWorkload, capabilities: readonly OwnResource[]): boolean {
+  const { kind, metadata, spec: { replicas = 1 } = {} } = workload;
   const isScaledToZero = capabilities.some((it) => {
     const { targetRef, minReplicas = 0 } = it.spec?.scale ?? {};
     const isTarget = targetRef?.kind === kind && targetRef.name === metadata.name;
     return isTarget && minReplicas === 0 && namespaceOf(it) === namespaceOf(workload);
   });
-  if (replicas === 0 || isScaledToZero) return "scales to zero";
+  return replicas === 0 || isScaledToZero;
+}
+
+function whyWorkloadEmpties(
+  workload: KindedWorkload,
+  capabilities: readonly OwnResource[],
+): string | undefined {
+  const { kind, spec: { replicas = 1, strategy } = {} } = workload;
+  if (scalesToZero(workload, capabilities)) return "scales to zero";
   if (strategy?.type === "Recreate") return "has strategy: Recreate";
   if (replicas > 1) return undefined;
   if (kind === "StatefulSet") return "has one replica";

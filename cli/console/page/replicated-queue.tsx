@@ -14,14 +14,25 @@ const states = {
   noPrimary: { tone: "dead", text: "No report of a primary" },
 } as const;
 
-export function ReplicatedQueue({ state, primary, backup, term, forwarders }: ReplicationRow) {
+const databaseStates = {
+  ...states,
+  redundant: { tone: "done", text: "In PostgreSQL" },
+  away: { tone: "dead", text: "Database away" },
+} as const;
+
+export function ReplicatedQueue(row: ReplicationRow) {
+  const { state, primary, backup, term, forwarders, database } = row;
+  const shown = database?.problem === undefined ? state : "away";
+  const { tone, text } = database === undefined ? states[state] : databaseStates[shown];
+  const ageSeconds = database?.countsAgeSeconds;
+  const counted = ageSeconds === undefined ? <None /> : `${Math.round(ageSeconds)} s ago`;
   return (
     <Section title="Queue">
       <Facts
         of={[
-          ["State", <span class={`badge ${states[state].tone}`}>{states[state].text}</span>],
+          ["State", <span class={`badge ${tone}`}>{text}</span>],
           ["Primary", primary ?? <None />],
-          ["Backup", backup ?? <None />],
+          database === undefined ? ["Backup", backup ?? <None />] : ["Rows counted", counted],
           ["Pods that forward", forwarders],
           ["Term", term ?? <None />],
         ]}

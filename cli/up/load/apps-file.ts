@@ -1,7 +1,15 @@
 /** Reads apps.yaml, and keeps the source position of each program. */
-import { type App, check, type FieldPath, schemas } from "../../../resources/index.ts";
+import { dirname } from "node:path";
+import {
+  type App,
+  check,
+  type FieldPath,
+  type PostgresFiles,
+  schemas,
+} from "../../../resources/index.ts";
 import { LocalError, type Problem } from "../local-error.ts";
 import { fieldProblem, type LocatedDocument, problemOf } from "./located-document.ts";
+import { postgresFilesAt } from "./postgres-files.ts";
 
 export interface LocatedApp {
   readonly app: App;
@@ -12,8 +20,14 @@ export interface LocatedApp {
 
 export const appsFileName = "apps.yaml";
 
+export interface AppsFile {
+  readonly apps: readonly LocatedApp[];
+  /** Its paths are absolute. */
+  readonly postgres?: PostgresFiles | undefined;
+}
+
 /** @throws {LocalError} `APPS_INVALID`. */
-export function readApps(file: string, documents: readonly LocatedDocument[]): LocatedApp[] {
+export function readApps(file: string, documents: readonly LocatedDocument[]): AppsFile {
   const [document, second] = documents;
   if (document === undefined || second !== undefined) {
     const text = `must have one document (it has ${documents.length})`;
@@ -28,7 +42,8 @@ export function readApps(file: string, documents: readonly LocatedDocument[]): L
   const apps = checked.value.apps.map((app, index) => ({ app, document, path: ["apps", index] }));
   const problems = duplicateProblems(apps);
   if (problems.length > 0) throw new LocalError("APPS_INVALID", problems);
-  return apps;
+  const { postgres } = checked.value;
+  return { apps, postgres: postgres && postgresFilesAt(dirname(file), postgres) };
 }
 
 /** Finds programs with the same name or the same port. */

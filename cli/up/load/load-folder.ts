@@ -7,7 +7,7 @@ import {
   type SessionTier,
 } from "../../../resources/index.ts";
 import { whyNoSessions } from "../../../runtime/process/sessions-platform.ts";
-import { appsFileName, type LocatedApp, readApps } from "./apps-file.ts";
+import { appsFileName, type AppsFile, type LocatedApp, readApps } from "./apps-file.ts";
 import {
   type DescriptorConfigMap,
   type Resolved,
@@ -20,6 +20,7 @@ import { LocalError, type Problem } from "../local-error.ts";
 import { fieldProblem } from "./located-document.ts";
 import { type DemandSchema, type Located, readManifests } from "./manifests.ts";
 import { type CompilerEnvironment, compileProtos, pruneDescriptorSet } from "./proto-files.ts";
+import { databaseProblems } from "./postgres-files.ts";
 import { redisProblems } from "./redis-tiers.ts";
 
 /** The resources of a folder, with their contracts resolved. */
@@ -36,8 +37,7 @@ export interface LoadedManifests {
 }
 
 /** A folder that can be run. */
-export interface LoadedFolder extends LoadedManifests {
-  readonly apps: readonly LocatedApp[];
+export interface LoadedFolder extends LoadedManifests, AppsFile {
   /** The folders to watch for changes. */
   readonly watched: readonly string[];
   /** Messages about things that work but are probably mistakes. */
@@ -97,7 +97,7 @@ export function outlivesRun({ tiers }: Pick<LoadedManifests, "tiers">): boolean 
 }
 
 /** @throws {LocalError} `FOLDER_UNREADABLE`, `APPS_INVALID`. */
-export function loadApps(folder: FolderName): LocatedApp[] {
+export function loadApps(folder: FolderName): AppsFile {
   const { documents, problems } = readDocuments(folder, appsFileName);
   if (problems.length > 0) throw new LocalError("APPS_INVALID", problems);
   return readApps(join(folder.shown, appsFileName), documents);
@@ -123,7 +123,7 @@ export async function loadFolder(
   const manifests = await loadManifests(folder, environment);
   return {
     ...manifests,
-    apps,
+    ...apps,
     watched: [
       ...new Set([folder.path, ...files.protos.map((it) => dirname(join(folder.path, it)))]),
     ],
@@ -138,8 +138,9 @@ export async function loadFolder(
  */
 export function checkAgainstApps(
   manifests: LoadedManifests,
-  apps: readonly LocatedApp[],
+  { apps, postgres }: AppsFile,
 ): readonly string[] {
+  throwIfAny(databaseProblems(manifests.demands, postgres, appsFileName));
   throwIfAny(platformProblems(manifests));
   throwIfAny(manifests.capabilities.flatMap((it) => deliverProblems(it, apps)));
   throwIfAny(apps.flatMap(({ app }) => redisProblems(manifests, app)));

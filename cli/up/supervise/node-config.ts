@@ -14,6 +14,7 @@ import {
 import {
   type Capability,
   type Demand,
+  type PostgresFiles,
   selects,
   type Selector,
   type SessionTier,
@@ -50,6 +51,7 @@ export interface RunSettings {
   readonly discoveryPort: number;
   /** The node ids of a Demand's standbys. @default none */
   readonly standbysOf?: (demand: string) => readonly string[];
+  readonly postgres?: PostgresFiles | undefined;
 }
 
 export interface ReplicaPaths {
@@ -129,6 +131,7 @@ export function nodeConfigOf(
       advertiseAddresses: [loopback],
     },
     authoritySocket: paths.authoritySocket,
+    postgres: run.postgres,
     ownProgramsOnly: process.platform === "linux",
     resources: [
       ...resources,

@@ -213,3 +213,16 @@ def test_async_functions_run_in_the_loop_of_the_test(environment: Environment) -
 def test_the_module_does_not_import_pytest() -> None:
     program = "import sys, spillway.testing; assert 'pytest' not in sys.modules"
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+def test_an_add_in_a_transaction_is_recorded_without_sql(environment: Environment) -> None:
+    class Unused:
+        def cursor(self) -> None:
+            raise AssertionError("the connection was used")
+
+    environment.workers.append(worker_of(MAIL, str.upper))
+    ticket = mails.add_in_transaction(Unused(), "a", priority=7)
+    assert [(it.request, it.options) for it in environment.added(mails)] == [("a", {"priority": 7})]
+    assert ticket.result() == "A"
+    with pytest.raises(spillway.SpillwayError, match="INVALID_ARGUMENT"):
+        mails.add_in_transaction(Unused(), "b", unique_key="u")

@@ -110,6 +110,11 @@ export class TestNode {
     }
   }
 
+  isInPostgres(demand: string): boolean | undefined {
+    const queue = this.#demands.get(demand)?.queue;
+    return queue && queue.durability === "postgres";
+  }
+
   /** Lets all Capabilities take items, or stops them. */
   setWorking(isWorking: boolean): void {
     const { capabilities } = this.#node;

@@ -103,6 +103,10 @@ export class TestRuntime implements TestMode {
     for (const reject of this.#rejecters) reject(error);
   }
 
+  isInPostgres(demand: string): boolean | undefined {
+    return this.node.isInPostgres(demand);
+  }
+
   observe(add: ObservedAdd, outcome: Promise<Outcome<unknown>>): void {
     const item = { ...add, outcome: undefined };
     this.#items.set(add.ticket, item);

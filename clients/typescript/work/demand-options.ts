@@ -44,11 +44,13 @@ export function resolveDemandSettings<Req, Res>({
   name: _name,
   ...given
 }: DemandOptions<Req, Res>): DemandSettings {
-  if (given.queue?.durability !== "replicated") return resolveSettings(demandSettings, given);
-  throw new SdkError(
-    "INVALID_OPTION",
-    'queue.durability "replicated" needs a sidecar, and is the default of a manifest. Remove it.',
-  );
+  const durability = given.queue?.durability;
+  if (durability !== "replicated" && durability !== "postgres") {
+    return resolveSettings(demandSettings, given);
+  }
+  const where = durability === "replicated" ? "is the default of" : "belongs in";
+  const message = `queue.durability "${durability}" needs a sidecar, and ${where} a manifest. Remove it.`;
+  throw new SdkError("INVALID_OPTION", message);
 }
 
 /** Validates settings and applies their defaults. @throws {SdkError} `INVALID_OPTION`. */

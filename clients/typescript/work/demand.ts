@@ -23,6 +23,13 @@ import { itemOptionTypes, type WorkItemOptions } from "./item-options.ts";
 import { type ItemStatus, itemStatusOf, refuseTicket, wasCancelled } from "./lookups.ts";
 import { decodeOutcome, type Outcome, refusedOutcome } from "./outcome.ts";
 import { closedRefusal, type Producer, Submission } from "./producer.ts";
+import {
+  addRow,
+  checkSqlAdd,
+  noUniqueKeys,
+  type SqlClient,
+  type TransactionItemOptions,
+} from "./sql-add.ts";
 import { IssuedTicket, type Ticket } from "./ticket.ts";
 import { startSpan } from "./tracing.ts";
 import { WaitGroup } from "./wait-group.ts";
@@ -108,6 +115,48 @@ export class Demand<Req = unknown, Res = unknown> {
    */
   async add(request: MessageInput<Req>, options: WorkItemOptions = {}): Promise<ItemHandle<Res>> {
     return new Handle(ticketOf(await this.#add("add", request, options).accepted), this);
+  }
+
+  /**
+   * Adds an item as a part of the program's own transaction: it runs if that commits, and never if
+   * that rolls back. The Demand must have `durability: Postgres`, on the same database. The call
+   * needs no sidecar. The id is unknown to `result`, `lookup` and `cancel` until the commit.
+   * @param client the connection that has begun the transaction, and not a pool.
+   * @throws {ItemError} for example `UNKNOWN_DEMAND` or `IDEMPOTENCY_CONFLICT`. Roll back then.
+   *   The other errors of the driver are thrown as they are.
+   * @throws {SdkError} `INVALID_OPTION`.
+   * @example
+   * await client.query("begin");
+   * await client.query("insert into orders (email) values ($1)", [to]);
+   * await mails.addInTransaction(client, { to });
+   * await client.query("commit");
+   */
+  async addInTransaction(
+    client: SqlClient,
+    request: MessageInput<Req>,
+    options: TransactionItemOptions = {},
+  ): Promise<ItemHandle<Res>> {
+    const bytes = this.#encode(this.#request.create(request));
+    if ("code" in bytes) throw new ItemError(bytes);
+    const json = this.#request.toJson(bytes);
+    checkSqlAdd(client, json, options);
+    const { name: demand } = this;
+    const { testMode } = this.#program;
+    if (testMode?.isInPostgres(demand) === false) {
+      const message = `The Demand ${demand} is not in the database. Give it durability Postgres.`;
+      throw new ItemError({ code: "UNKNOWN_DEMAND", message });
+    }
+    if (testMode !== undefined) return this.add(request, options);
+    const span = startSpan("send", demand, options.traceparent);
+    const traced = span?.traceparent === undefined ? {} : { traceparent: span.traceparent };
+    try {
+      const id = await addRow(client, { ...options, ...traced, demand, json });
+      span?.end(id, undefined);
+      return new Handle(id, this);
+    } catch (error) {
+      span?.end(undefined, error instanceof ItemError ? error.code : "_OTHER");
+      throw error;
+    }
   }
 
   /**
@@ -339,14 +388,21 @@ export class Demand<Req = unknown, Res = unknown> {
 
   #submit(producer: Producer | undefined, message: Req, options: WorkItemOptions): Submission {
     if (producer === undefined) return new Submission(this).refuse(closedRefusal);
-    let bytes: Uint8Array;
+    if (options.uniqueKey !== undefined && this.#program.testMode?.isInPostgres(this.name)) {
+      return new Submission(this).refuse(noUniqueKeys);
+    }
+    const bytes = this.#encode(message);
+    if ("code" in bytes) return new Submission(this).refuse(bytes);
+    return producer.add(new Submission(this, bytes, options));
+  }
+
+  #encode(request: Req): Uint8Array | Refusal {
     try {
-      bytes = this.#request.toBinary(message);
+      return this.#request.toBinary(request);
     } catch (error) {
       const message = `The item is not a valid ${this.#request.typeName}: ${errorMessage(error)}.`;
-      return new Submission(this).refuse({ code: "INVALID_PAYLOAD", message });
+      return { code: "INVALID_PAYLOAD", message };
     }
-    return producer.add(new Submission(this, bytes, options));
   }
 
   #outcomeOf(add: Submission): Promise<Ended> {

@@ -449,6 +449,18 @@ groups:
             Adds fail until the node is back, or until you run the command in the Demand's condition Ready.
           runbook_url: docs/runbooks/queue-node-lost.md
 
+      - alert: SpillwayDatabaseAway
+        expr: min by (namespace, demand) (spillway_demand_database_up) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A pod cannot use the database that has its queue.
+          description: >-
+            For 1 minute, a pod of Demand {{ $labels.namespace }}/{{ $labels.demand }} has not been able to use its
+            database. Its adds fail. If no pod can, no item is started. The Demand's condition Ready has the cause.
+          runbook_url: docs/runbooks/database-away.md
+
       - alert: SpillwayItemsLost
         expr: max by (namespace, demand) (spillway_operator_items_lost) > 0
         for: 1m

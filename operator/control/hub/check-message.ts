@@ -82,6 +82,7 @@ export function checkReport(report: Report): Problem {
       demands,
       (it) =>
         resourceProblem("demands", it.resource) ??
+        tooLong("demands.database_problem", it.databaseProblem, maxMessageLength) ??
         tooMany("demands.connected_providers", it.connectedProviders, maxNodes),
     ) ??
     firstProblem(

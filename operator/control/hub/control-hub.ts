@@ -418,7 +418,9 @@ export class ControlHub {
       route === undefined || tier.uid !== assignment.servedTierUid ? [] : [{ ...tier, route }],
     );
     const queues = demands.map((demand) => {
-      const term = this.#notices.get(demand.uid)?.full.term;
+      const term = demand.isInDatabase
+        ? state.queues?.get(demand.uid)?.report.term
+        : this.#notices.get(demand.uid)?.full.term;
       const self = { nodeId: pod.uid, incarnation: Number(endpoint?.incarnation) };
       return term && isSameMember(term.primary, self) ? { ...demand, primaryOf: term } : demand;
     });

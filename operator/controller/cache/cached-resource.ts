@@ -120,6 +120,8 @@ export interface SpecSummary {
   readonly maxItems?: number;
   /** Only for a Demand with durability Replicated. */
   readonly isReplicated?: boolean;
+  /** Only for a Demand with durability Postgres. */
+  readonly isInDatabase?: boolean;
   /** Only for a Demand whose workers may keep its queue. */
   readonly hasStandbys?: boolean;
   /** Only for a Demand with schedules. */
@@ -242,6 +244,7 @@ const transformWithoutTerm = createTransform(
     maxProviders: resource.spec.maxProviders,
     maxItems: resource.spec.queue.maxItems,
     ...(resource.spec.queue.durability === "Replicated" && { isReplicated: true }),
+    ...(resource.spec.queue.durability === "Postgres" && { isInDatabase: true }),
     ...(hasStandbys(resource.spec) && { hasStandbys: true }),
     ...((resource.spec.schedules?.length ?? 0) > 0 && { hasSchedules: true }),
     ...dedicatedSummary(resource.spec.queue),

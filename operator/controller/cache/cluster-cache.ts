@@ -186,8 +186,8 @@ export class ClusterCache extends Caches {
   /** The queues that pods may have had when this leader began, and have not reported since. */
   unreportedQueuesOf(demand: CachedDemand, leaderSinceMs: number): QueueIncarnation[] {
     const { namespace, creationTimestamp = "" } = demand.metadata;
-    const isReplicated = demand.cachedSpec?.summary?.isReplicated === true;
-    if (isReplicated || Date.parse(creationTimestamp) >= leaderSinceMs) return [];
+    const { isReplicated = false, isInDatabase = false } = demand.cachedSpec?.summary ?? {};
+    if (isReplicated || isInDatabase || Date.parse(creationTimestamp) >= leaderSinceMs) return [];
     const removed = [...this.#removed.in(namespace)].filter(
       ({ cached, removedAtMs }) => removedAtMs >= leaderSinceMs && doesSelect(demand, cached),
     );
@@ -550,8 +550,11 @@ function hasQueue({ cachedSpec, term }: CachedDemand, pod: CachedPod): boolean {
 
 /** The work of a replicated queue is unknown from the removal of its primary to the takeover. */
 function reportsQueue(demand: CachedDemand, { cached, state, removedAtMs }: MaybeRemoved): boolean {
-  if (demand.cachedSpec?.summary?.isReplicated !== true) return true;
+  const { isReplicated = false, isInDatabase = false } = demand.cachedSpec?.summary ?? {};
+  if (!isReplicated && !isInDatabase) return true;
   const report = state?.report?.demands.find((it) => it.resource?.uid === demand.metadata.uid);
+  // The zeros of a pod that is not the primary count only while it knows of one that is.
+  if (isInDatabase) return report?.reachesPrimary === true && report.databaseProblem === "";
   const isPrimary = Number(report?.primaryTerm ?? 0) >= (demand.term?.primarySince ?? Infinity);
   return isPrimary && removedAtMs === undefined && hasQueue(demand, cached);
 }

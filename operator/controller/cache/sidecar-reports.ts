@@ -112,6 +112,12 @@ function queueOf(report: QueueMessage, desiredProviders: number): QueueReport {
     blockedItems: report.blockedItems,
     providers: connectedProviders,
     ...(primaryTerm > 0n && { primary: { term: Number(primaryTerm), isRedundant } }),
+    ...((report.databaseProblem || report.databaseQueueId > 0n) && {
+      database: {
+        problem: report.databaseProblem || undefined,
+        queueId: Number(report.databaseQueueId),
+      },
+    }),
     deficit: Math.max(0, desiredProviders - connectedProviders.length),
     ...(oldestReady === undefined ? {} : { oldestReadyMs: durationMs(oldestReady) }),
   };

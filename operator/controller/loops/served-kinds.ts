@@ -59,9 +59,10 @@ export function servedDemands(
       const placement = cached && replication && cluster.placementOf(cached, replication.term);
       const error = workloadErrors.get(keyOfStored({ metadata }));
       const dedicated = cached && dedicatedPodsOf(cluster, cached, error);
+      const { isInDatabase } = cached?.cachedSpec?.summary ?? {};
       const outcome = reconcileDemand(
         read,
-        { ...observed, ...supply, removed, replication, placement, dedicated },
+        { ...observed, ...supply, removed, replication, placement, dedicated, isInDatabase },
         nowMs,
       );
       // Each loss counts at least one item, so that the alert fires.

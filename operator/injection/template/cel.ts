@@ -129,14 +129,15 @@ function additionSteps(edit: Edit, root: Root): Step[] {
     });
     return [...entries, ...merged];
   }
-  const { by, isPath, members, first } = edit;
+  const { by, isPath, members, first, ifAnnotated: annotation } = edit;
   const list = `${optionalAt(root, path)}.orValue([])`;
   return members.map((member) => {
     const value = valueInCel(member, type);
-    const isDone =
+    const isThere =
       by === undefined
         ? `${value} in ${list}`
         : `${list}.exists(m, ${isSame(`m.${by}`, keyOf(member, by), isPath)})`;
+    const isDone = annotation ? `(!(${conditionInCel({ annotation })}) || ${isThere})` : isThere;
     return { isDone, patch: patchInCel(root, [...path, first === true ? 0 : "-"], value) };
   });
 }

@@ -73,7 +73,8 @@ function missingAdditions(edit: Edit, existing: Json | undefined, context: Conte
     });
     return [...entries, ...merged];
   }
-  const { by, isPath, members, first } = edit;
+  const { by, isPath, members, first, ifAnnotated: annotation } = edit;
+  if (annotation !== undefined && !holds({ annotation }, context)) return [];
   // The lookbehind avoids backtracking: a long run of slashes inside a path would take hours.
   const normalize = (it: Json | undefined): Json | undefined =>
     isPath === true && typeof it === "string" ? it.replace(/(?<!\/)\/+$/, "") : it;

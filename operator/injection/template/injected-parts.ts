@@ -49,6 +49,7 @@ const ownVolumes: readonly OwnVolume[] = [
   { name: "spillway-run", path: ["emptyDir"] },
   { name: "spillway-state", path: ["emptyDir"] },
   { name: "spillway-token", path: ["projected"] },
+  { name: "spillway-postgres", path: ["secret"] },
 ];
 
 /** Whether a volume has the name of one of the sidecar's volumes but is a different one. */

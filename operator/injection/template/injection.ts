@@ -67,7 +67,12 @@ const sidecar: Fields = {
   ...sidecarContainer,
   args: [...sidecarContainer.args, text("--grace-seconds=", { $: "grace-seconds" })],
   restartPolicy: "Always",
-  volumeMounts: [...sharedMounts, ...sidecarMounts.own, sidecarMounts.queues],
+  volumeMounts: [
+    ...sharedMounts,
+    ...sidecarMounts.own,
+    sidecarMounts.queues,
+    sidecarMounts.postgres,
+  ],
   // A rollout waits until the new pod has its configuration, and the operator lets it go on.
   readinessProbe: {
     httpGet: { path: "/readyz?configured", port: adminPort },
@@ -88,6 +93,12 @@ const volumes: readonly Fields[] = [
   { name: "spillway-shm", emptyDir: { medium: "Memory", sizeLimit: shmSize } },
   ...sidecarVolumes,
 ];
+
+/** It is optional, so that a missing Secret stops only the Demands, which then say so. */
+const postgresVolume: Fields = {
+  name: "spillway-postgres",
+  secret: { secretName: annotation(annotations.postgresSecret, text()), optional: true },
+};
 
 /**
  * Lists the local volumes that do not prevent the cluster autoscaler from evicting a pod.
@@ -116,6 +127,12 @@ export const injection: Template = {
     // Not fsGroup, which would change the group of the application's own volumes.
     { list: ["spec", "securityContext", "supplementalGroups"], members: [sidecarUser] },
     { list: ["spec", "volumes"], by: "name", members: volumes },
+    {
+      list: ["spec", "volumes"],
+      by: "name",
+      members: [postgresVolume],
+      ifAnnotated: annotations.postgresSecret,
+    },
     { list: ["spec", "initContainers"], by: "name", members: [sidecar], first: true },
   ],
   container: [

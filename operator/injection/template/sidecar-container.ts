@@ -12,6 +12,7 @@ const socketFolder = "/run/spillway";
 const tokenFolder = "/var/run/secrets/spillway.dev";
 const stateFolder = "/var/lib/spillway";
 const queueFolder = `${stateFolder}/queues`;
+const postgresFolder = "/var/run/secrets/spillway-postgres";
 /** The size limit of the state folder. The kubelet evicts a pod that exceeds it. */
 const stateSize = "256Mi";
 
@@ -31,6 +32,7 @@ const args = [
   `--state-folder=${stateFolder}`,
   `--state-size=${stateSize}`,
   when({ annotation: annotations.stateVolume }, `--queue-folder=${queueFolder}`),
+  when({ annotation: annotations.postgresSecret }, `--postgres-folder=${postgresFolder}`),
   "--pod-ip=$(POD_IPS)",
   "--shm-folder=/dev/shm/spillway",
   text("--log-level=", annotation(annotations.logLevel, setting("logLevel"))),
@@ -121,6 +123,10 @@ export const sidecarMounts = {
   queues: when(
     { annotation: annotations.stateVolume },
     { name: annotation(annotations.stateVolume, text()), mountPath: queueFolder },
+  ),
+  postgres: when(
+    { annotation: annotations.postgresSecret },
+    { name: "spillway-postgres", mountPath: postgresFolder, readOnly: true },
   ),
   run: { name: "spillway-run", mountPath: socketFolder },
   own: [

@@ -83,6 +83,8 @@ export type Edit =
       readonly members: readonly Value[];
       /** Prepends instead of appending. */
       readonly first?: true;
+      /** The members are added only to a pod with this annotation. */
+      readonly ifAnnotated?: string;
     };
 
 /** All edits of a pod. */

@@ -3,6 +3,7 @@ import type { Demand, DemandStatus, Selector } from "../../../resources/index.ts
 import { acceptance } from "../accepted.ts";
 import { degradedBy, notReadyBy } from "../application-conditions.ts";
 import { type ConditionValue, stableTime } from "../conditions.ts";
+import { databaseQueueOf } from "./database-demand.ts";
 import { dedicatedPodsMissing, type ObservedDedicatedPods } from "./dedicated-pods.ts";
 import { withItemLosses } from "../losses.ts";
 import type {
@@ -38,6 +39,8 @@ export interface ObservedDemand extends Observed<QueueReport> {
   readonly replication?: ObservedTerm | undefined;
   /** Present with durability Replicated. */
   readonly placement?: Placement | undefined;
+  /** True with durability Postgres. */
+  readonly isInDatabase?: boolean | undefined;
   /** Present with `queue.dedicated`. */
   readonly dedicated?: ObservedDedicatedPods | undefined;
 }
@@ -55,7 +58,7 @@ export const reconcileDemand = createReconciler<
   computeConditions: (surveyed, { counts, refusal, read, observed, nowMs }) => {
     const { paused = false, selector = {} } = read.ok ? read.resource.spec : {};
     const { supply = noSupply } = observed;
-    const replicated = replicatedOf(observed, nowMs);
+    const replicated = replicatedOf(observed, surveyed, nowMs);
     const input = { counts, refusal, paused, selector, supply, replicated, nowMs };
     const conditions = {
       ...computeConditions(surveyed, input),
@@ -105,7 +108,7 @@ function lostNodeOf({ replication, placement, dedicated }: ObservedDemand) {
 }
 
 function redundantOf({ redundant }: ReplicatedQueue, { placement, dedicated }: ObservedDemand) {
-  if (redundant.status !== "True" || placement === undefined) return redundant;
+  if (redundant?.status !== "True" || placement === undefined) return redundant;
   // Dedicated pods stop one at a time, whatever their grace period is.
   const tooLarge = dedicated === undefined ? backlogTooLarge(placement) : undefined;
   return backupOnSameNode(placement) ?? tooLarge ?? redundant;
@@ -122,7 +125,9 @@ function oldCaOf({ unreported, settling }: Survey<QueueReport>, { dedicated }: O
   return authorityReplaced(unreported, fate);
 }
 
-function replicatedOf({ replication, pods }: ObservedDemand, nowMs: number) {
+function replicatedOf(observed: ObservedDemand, { fresh }: Survey<QueueReport>, nowMs: number) {
+  const { replication, pods, isInDatabase = false } = observed;
+  if (isInDatabase) return databaseQueueOf(fresh);
   return replication && replicatedQueueOf(replication, pods, nowMs);
 }
 
@@ -152,12 +157,14 @@ function countsOf(
   },
 ): Counts {
   const { active, applied } = surveyed;
-  const replicated = replicatedOf(observed, nowMs);
+  const replicated = replicatedOf(observed, surveyed, nowMs);
   const queues = queuePods(surveyed, replicated).flatMap(({ report }) =>
     report?.part === undefined ? [] : [{ receivedAtMs: report.receivedAtMs, part: report.part }],
   );
+  const hasPrimary = observed.isInDatabase ? queues.length > 0 : replicated?.outage === undefined;
   const parts = queues.map(({ part }) => part);
-  const unknown = parts.length === 0 && active.length > 0;
+  // Rows wait in a database also while no pod runs.
+  const unknown = parts.length === 0 && (active.length > 0 || observed.isInDatabase === true);
   const oldest = Math.min(
     ...queues.flatMap(({ receivedAtMs, part: { oldestReadyMs } }) =>
       oldestReadyMs === undefined ? [] : [Math.min(receivedAtMs, nowMs) - oldestReadyMs],
@@ -165,7 +172,7 @@ function countsOf(
   );
   return {
     selectedPods: active.filter(({ isStandby }) => isStandby !== true).length,
-    queues: replicated === undefined ? applied.length : Number(replicated.outage === undefined),
+    queues: replicated === undefined ? applied.length : Number(hasPrimary),
     ...(unknown ? {} : knownCounts(parts)),
     ...(Number.isFinite(oldest)
       ? { oldestReadySince: stableTime(previous?.oldestReadySince, oldest) }

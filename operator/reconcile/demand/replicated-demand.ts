@@ -11,7 +11,8 @@ export interface ReplicatedQueue {
   readonly primary: SelectedPod<QueueReport> | undefined;
   /** Why nothing can be added or done. */
   readonly outage: ConditionValue | undefined;
-  readonly redundant: ConditionValue;
+  /** Undefined if a database has the queue. */
+  readonly redundant: ConditionValue | undefined;
 }
 
 /** @param pods include those that are being deleted, because the primary may be one of them. */

@@ -36,14 +36,14 @@ export interface DemandSettings {
     readonly maxItems: number;
     /** Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue. 1 to 1,000,000. */
     readonly maxItemsPerKey?: number;
-    /** Most bytes that these items may take. bytes, 1,024 to 17,179,869,184. @default 268,435,456 */
+    /** Most bytes that these items may take. With Postgres, it limits only those that the primary has in memory. bytes, 1,024 to 17,179,869,184. @default 268,435,456 */
     readonly maxBytes: number;
     /** What happens to a new item when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room. @default "refuse" */
     readonly overflow: "refuse" | "wait";
     /** Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire. ms, 1,000 to 604,800,000. */
     readonly deadlineMs?: number;
-    /** What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later. @default "memory" */
-    readonly durability: "memory" | "replicated" | "disk";
+    /** What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Postgres: all pods share one queue, whose items are rows in your database. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later. @default "memory" */
+    readonly durability: "memory" | "replicated" | "disk" | "postgres";
     /** Runs two pods that have only a sidecar, and only these keep the queue. The work then outlives every producer. It needs `durability: Replicated`, and cannot be added or removed later. */
     readonly dedicated?: {
       /** Size of the disk of each of these pods, on which it also keeps the queue. The queue then survives the loss of both. The cluster's default storage class provides the disks. It cannot be added, changed or removed later. bytes, 134,217,728 to 1,099,511,627,776. */
@@ -73,14 +73,14 @@ export interface DemandSettings {
       readonly maxAgeMs: number;
     };
   };
-  /** How many items may run at once. In a cluster and under `spillway up`, this needs `durability: Replicated`. */
+  /** How many items may run at once. In a cluster and under `spillway up`, this needs durability Replicated or Postgres. */
   readonly maxRunning?: {
     /** Most items of the whole queue that run at once. 1 to 1,000,000. */
     readonly demand?: number;
     /** Most items of one fairness key that run at once. Items without one share a key. 1 to 1,000,000. */
     readonly perKey?: number;
   };
-  /** How fast items are given to providers. Every attempt counts. In a cluster and under `spillway up`, this needs `durability: Replicated`. */
+  /** How fast items are given to providers. Every attempt counts. In a cluster and under `spillway up`, this needs durability Replicated or Postgres. */
   readonly rateLimit?: {
     /** The rate of the whole queue. */
     readonly demand?: {
@@ -97,7 +97,7 @@ export interface DemandSettings {
       readonly burst: number;
     };
   };
-  /** Each adds an item at the times of a cron expression. A time is skipped while the item before it waits for its first attempt or runs, and replaces one that waits for a retry. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs `durability: Replicated`. */
+  /** Each adds an item at the times of a cron expression. A time is skipped while the item before it waits for its first attempt or runs, and replaces one that waits for a retry. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs durability Replicated or Postgres. */
   readonly schedules: readonly {
     /** Its name in status and metrics. */
     readonly name: string;
@@ -176,7 +176,7 @@ export const demandSettings: Settings<DemandSettings> = {
         {
           name: "durability",
           is: "choice",
-          of: ["memory", "replicated", "disk"],
+          of: ["memory", "replicated", "disk", "postgres"],
           otherwise: "memory",
         },
         {

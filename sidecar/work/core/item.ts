@@ -35,6 +35,7 @@ export type SystemCode =
   | "SUPERSEDED"
   | "DEADLINE_EXCEEDED"
   | "ATTEMPTS_EXHAUSTED"
+  | "INVALID_PAYLOAD"
   | "DEMAND_REMOVED"
   | "SHUTDOWN";
 

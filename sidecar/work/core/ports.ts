@@ -48,6 +48,8 @@ export interface DemandComponents {
    * instead of the node's incarnation, so their leases outlive the node.
    */
   readonly queueId?: number;
+  /** The ticket for the next item of a schedule. @default one from `tickets` */
+  readonly scheduledTicket?: () => string | undefined;
 }
 
 export interface CapabilityComponents {

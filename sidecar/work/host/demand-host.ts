@@ -15,9 +15,10 @@ import type { NodeContract } from "./contracts.ts";
 import { EarlierTotals } from "./earlier-totals.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import type { DeadSelection, DemandReply, WorkPeer } from "../queue/demand-events.ts";
-import type { DemandOptions } from "../items/demand-options.ts";
+import { type DemandOptions, isOneQueue } from "../items/demand-options.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { ItemInfo, SystemCode } from "../core/item.ts";
+import type { FailureGroup } from "../items/failure-counts.ts";
 import { QueueHistory } from "../items/queue-history.ts";
 import { removedDemand } from "../core/refusal.ts";
 import type { DemandSnapshot, OutcomeEntry, QueueExposure } from "../core/snapshot.ts";
@@ -33,7 +34,8 @@ import type { LogSlots } from "./log-slots.ts";
 import type { QueuePod, QueuePodEffect, QueuePodInput } from "../replication/index.ts";
 import { PodChannels } from "./pod-channels.ts";
 import { primaryAway } from "./queue-away.ts";
-import { QueueFactory } from "./queue-factory.ts";
+import { QueueFactory, type QueueParts } from "./queue-factory.ts";
+import { noRow, TableHost } from "./table-host.ts";
 import { isSamePrepared, type PreparedDemand } from "./work-options.ts";
 import type {
   AddOptions,
@@ -42,6 +44,7 @@ import type {
   ItemState,
   Unsubscribe,
 } from "../service/work-service.ts";
+import type { TableEffect, TableInput, WindowPod } from "../window/index.ts";
 import { WorkerBackpressure } from "./worker-backpressure.ts";
 
 /** The callbacks from a `DemandHost` to its node. */
@@ -60,12 +63,16 @@ export interface DemandHostEvents {
   readonly ledger: MemoryLedger;
 }
 
+type HostInput = QueuePodInput | { readonly type: "table"; readonly input: TableInput };
+type HostEffect = QueuePodEffect | TableEffect;
+
 /** A drain that takes longer warns of its items, because the process may be killed first. */
 const warnAfterMs = 1_000;
 const lossRemedies = {
   memory: "To keep them, set spec.queue.durability to Replicated or Disk",
   disk: "To keep them, give the pod a volume claim with spillway.dev/state-volume",
   replicated: "To keep them, leave another pod running, or set spec.queue.dedicated.storage",
+  postgres: "",
 } as const;
 
 export class DemandHost implements ChannelHandler {
@@ -76,11 +83,15 @@ export class DemandHost implements ChannelHandler {
   readonly backpressure: WorkerBackpressure;
   readonly history: QueueHistory;
   readonly podChannels: PodChannels;
+  /** Only if the items of the queue are rows. */
+  readonly table: TableHost | undefined;
   readonly #components: HostComponents;
   readonly #events: DemandHostEvents;
   readonly #factory: QueueFactory;
-  readonly #pod: QueuePod;
-  readonly #pump: BatchPump<QueuePodInput, QueuePodEffect>;
+  readonly #pod: QueuePod | WindowPod;
+  /** The same pod, unless a table has the queue. */
+  readonly #keeper: QueuePod | undefined;
+  readonly #pump: BatchPump<HostInput, HostEffect>;
   readonly #disk: LogSlots | undefined;
   readonly #unwatch: (() => void) | undefined;
   readonly #added = new AddedOutcomes();
@@ -100,6 +111,8 @@ export class DemandHost implements ChannelHandler {
   #hasMissingItems = false;
   /** It stays set between two subscriptions, so that a reader that reconnects misses nothing. */
   #watchesAll = false;
+  /** The open subscriptions that have asked for that. */
+  readonly #watchersOfAll = new Set<object>();
   #runs = 0;
 
   /** @param replaced the host of an earlier Demand, whose disk may not be cleared yet. */
@@ -110,20 +123,25 @@ export class DemandHost implements ChannelHandler {
     replaced?: DemandHost,
   ) {
     this.name = prepared.name;
-    this.isReplicated = prepared.options.queue.durability === "replicated";
+    this.isReplicated = isOneQueue(prepared.options);
     this.#components = components;
     this.#events = events;
     this.#prepared = prepared;
     this.#factory = new QueueFactory(components, () => this.#prepared);
     this.#disk = this.#factory.openDisk();
-    this.#pod = this.#factory.createPod(
-      {
-        terms: () => events.terms(),
-        memory: () => events.ledger.memoryFor(this.name),
-        createQueue: (queueId) => this.#createQueue(queueId),
-      },
-      this.#disk?.read({ isCleared: replaced?.isReplicated === false }),
-    );
+    if (prepared.options.queue.durability === "postgres") {
+      this.table = this.#createTable();
+      this.#pod = this.table.pod;
+    } else {
+      this.#pod = this.#keeper = this.#factory.createPod(
+        {
+          terms: () => events.terms(),
+          memory: () => events.ledger.memoryFor(this.name),
+          createQueue: (queueId) => this.#createQueue(queueId),
+        },
+        this.#disk?.read({ isCleared: replaced?.isReplicated === false }),
+      );
+    }
     this.outcomes = new OutcomeStreams({
       incarnation: components.self.incarnation,
       source: {
@@ -174,7 +192,7 @@ export class DemandHost implements ChannelHandler {
 
   /** See `QueuePod.waitsForTerm`. */
   get waitsForTerm(): boolean {
-    return this.#pod.waitsForTerm(this.#components.clock.nowMs());
+    return this.#keeper?.waitsForTerm(this.#components.clock.nowMs()) ?? false;
   }
 
   get term(): Term | undefined {
@@ -193,7 +211,7 @@ export class DemandHost implements ChannelHandler {
 
   /** See `QueuePod.isSettled`. */
   get isSettled(): boolean {
-    return this.isReplicated && this.#pod.isSettled;
+    return this.isReplicated && this.#keeper?.isSettled === true;
   }
 
   /** When a Demand that was removed from the configuration will be closed. Otherwise Infinity. */
@@ -204,7 +222,7 @@ export class DemandHost implements ChannelHandler {
   /** The loss that would occur if this pod and its backup terminated now. */
   get exposure(): QueueExposure {
     const isSaved = this.#isOnClaim && !this.isReplicated;
-    const unsavedItems = isSaved ? 0 : (this.#pod.queue?.openItems ?? 0);
+    const unsavedItems = isSaved ? 0 : (this.#keeper?.queue?.openItems ?? 0);
     return { unsavedItems, isOnDisk: this.#disk !== undefined };
   }
 
@@ -223,8 +241,16 @@ export class DemandHost implements ChannelHandler {
     given: AddOptions,
     signal?: AbortSignal,
   ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
+    // The backlog of a table has no bound, so a reader that has left must not fill the watches.
+    if (this.table?.isWatchingMost && this.#watchersOfAll.size === 0) this.#watchesAll = false;
     const hasReader = this.#watchesAll || given.submitter !== undefined;
     const options = hasReader ? { ...given, withoutOutcome: false } : given;
+    const refusal = this.#removedUntilMs === Infinity ? undefined : removedDemand(this.name);
+    if (this.table !== undefined) {
+      if (refusal === undefined || options.origin?.isRepeat)
+        return this.table.add(request, options);
+      return Promise.resolve({ ok: false, refusal });
+    }
     const contractTag = contractTagOf(this.contract.work);
     const mayExist = options.origin !== undefined || this.options.queue.durability !== "memory";
     return new Promise((resolve) => {
@@ -232,7 +258,6 @@ export class DemandHost implements ChannelHandler {
         if (reply.kind !== "added") resolve(refusalOf(reply, mayExist ? uncommitted : noReply));
         else resolve({ ok: true, value: { ticket: reply.ticket, state: reply.state } });
       }, signal && { signal, onAbort: this.#abandon });
-      const refusal = this.#removedUntilMs === Infinity ? undefined : removedDemand(this.name);
       this.#pump.later({ type: "add", call, request, options, contractTag, refusal });
     });
   }
@@ -297,7 +322,12 @@ export class DemandHost implements ChannelHandler {
     this.#watchesAll ||= args[0].watchesAll === true;
     if (args[0].submitter !== undefined) this.#pump.later({ type: "watchUnacknowledged" });
     this.#pump.flush();
-    return this.outcomes.subscribe(...args);
+    if (args[0].watchesAll === true) this.#watchersOfAll.add(args);
+    const unsubscribe = this.outcomes.subscribe(...args);
+    return () => {
+      this.#watchersOfAll.delete(args);
+      unsubscribe();
+    };
   }
 
   /** Whether the outcome of this unfinished item will reach the subscribers. */
@@ -308,13 +338,16 @@ export class DemandHost implements ChannelHandler {
 
   /** See `ProducerService.watch`. */
   watch(ticket: string): boolean {
+    if (this.table !== undefined) return this.table.watch(ticket);
     if (this.isReplicated) this.#pump.later({ type: "watchTicket", ticket });
     return this.isReplicated || this.awaits(ticket);
   }
 
   /** Whether this pod is a group of one, and the ticket is of its queue. */
   isIssuerOf(ticket: string, { nodeId }: TicketParts): boolean {
-    return !this.isReplicated && (this.#pod.isOrSucceeds(nodeId) || this.awaits(ticket));
+    return (
+      !this.isReplicated && (this.#keeper?.isOrSucceeds(nodeId) === true || this.awaits(ticket))
+    );
   }
 
   /** The item, as long as it is pending in this queue or its outcome is retained. */
@@ -326,7 +359,8 @@ export class DemandHost implements ChannelHandler {
   /** Why this pod does not have an item. `QUEUE_LOST` also stands for "it is at another pod". */
   whyMissing(ticket: string, parts: TicketParts): Refusal {
     const { queue, term } = this.#pod;
-    if (queue === undefined || this.#pod.hasLost(parts)) return lostItem;
+    if (queue === undefined || this.#keeper?.hasLost(parts) === true) return lostItem;
+    if (this.table !== undefined) return noRow;
     if (this.isReplicated) return whyNotInQueue(queue, term?.queueId ?? 0, parts);
     if (!this.isIssuerOf(ticket, parts)) return lostItem;
     // Only the process that issued a ticket can verify it.
@@ -346,7 +380,17 @@ export class DemandHost implements ChannelHandler {
   report(): DemandReport {
     const { clock, wallClock } = this.#components;
     const recent = this.history.recent(wallClock.nowEpochMs());
-    return { ...this.queue.report(clock.nowMs()), ...this.#podReport(), recent };
+    const report = this.queue.report(clock.nowMs());
+    return { ...report, ...this.table?.report(report), ...this.#podReport(), recent };
+  }
+
+  /** The codes with the most dead items, and with the most that wait for a retry. */
+  failureGroups(): Record<"failures" | "retries", FailureGroup[]> {
+    const { queue, table } = this;
+    return {
+      failures: table?.upkeep?.groupsOf("dead") ?? queue.deadGroups(),
+      retries: table?.upkeep?.groupsOf("delayed") ?? queue.retryGroups(),
+    };
   }
 
   /** Undefined for a group of one. */
@@ -365,14 +409,15 @@ export class DemandHost implements ChannelHandler {
       return { role: phase, ...pair, ...(ms !== undefined && { disconnectedSeconds: ms / 1_000 }) };
     }
     const { self, clock } = this.#components;
-    const isRedundant = this.#pod.isRedundant(clock.nowMs());
+    const isRedundant = this.#keeper?.isRedundant(clock.nowMs()) ?? true;
     const countsFrom = self.nodeId;
     return { role: "primary", ...pair, isRedundant, isStalled: !this.isServing, countsFrom };
   }
 
   /** Counters and sizes, for metrics and reports. Only the primary counts items and providers. */
   snapshot(): DemandSnapshot {
-    const snapshot = this.queue.snapshot(this.#components.clock.nowMs());
+    const own = this.queue.snapshot(this.#components.clock.nowMs());
+    const snapshot = this.table?.snapshot(own) ?? own;
     const totals = this.#earlierTotals.addTo(snapshot.totals);
     return { ...snapshot, ...this.#podReport(), totals };
   }
@@ -448,9 +493,10 @@ export class DemandHost implements ChannelHandler {
       const items = this.#endangeredItems;
       const remedy = lossRemedies[this.options.queue.durability];
       const message = `unfinished items are lost unless they are done in time. ${remedy}`;
-      if (items > 0 && !this.#pod.hasSuccessor) logger.warn({ demand: this.name, items }, message);
+      if (items > 0 && this.#keeper?.hasSuccessor !== true)
+        logger.warn({ demand: this.name, items }, message);
     });
-    return this.#drained.promise.finally(cancelWarning);
+    return this.#drained.promise.finally(cancelWarning).then(() => this.table?.drained());
   }
 
   /** Closes the host. Pending items end with `code`, unless a disk or another pod may have them. */
@@ -466,6 +512,7 @@ export class DemandHost implements ChannelHandler {
     this.#pump.close();
     this.#events.ledger.delete(this.name);
     this.#unwatch?.();
+    this.table?.close();
     this.podChannels.close();
     if (mayContinue) for (const it of this.backpressure.channels) channels.close(it);
     this.backpressure.close();
@@ -484,11 +531,11 @@ export class DemandHost implements ChannelHandler {
 
   /** The unfinished items that neither such a disk nor a pod which stays has. */
   get #endangeredItems(): number {
-    if (this.isReplicated) return this.#pod.unsavedItems(this.#components.clock.nowMs());
-    return this.exposure.unsavedItems;
+    if (!this.isReplicated) return this.exposure.unsavedItems;
+    return this.#keeper?.unsavedItems(this.#components.clock.nowMs()) ?? 0;
   }
 
-  #engine(): BatchEngine<QueuePodInput, QueuePodEffect> {
+  #engine(): BatchEngine<HostInput, HostEffect> {
     const pod = this.#pod;
     return {
       begin: (nowMs) => {
@@ -496,7 +543,10 @@ export class DemandHost implements ChannelHandler {
         this.#added.trim(this.options.retention, nowMs);
         pod.begin(nowMs);
       },
-      take: (input, nowMs) => pod.take(input, nowMs),
+      take: (input, nowMs) => {
+        if (input.type === "table") this.table?.pod.take(input.input, nowMs);
+        else pod.take(input, nowMs);
+      },
       finish: (nowMs) => {
         const effects = pod.finish(nowMs);
         this.#events.ledger.set(this.name, pod.charge);
@@ -506,8 +556,18 @@ export class DemandHost implements ChannelHandler {
     };
   }
 
-  #createQueue(queueId: number): DemandQueue {
-    const queue = this.#factory.createQueue(queueId);
+  #createTable(): TableHost {
+    const { nodeId } = this.#components.self;
+    return new TableHost(this.#components, {
+      prepared: () => this.#prepared,
+      createQueue: (queueId, parts) => this.#createQueue(queueId, parts),
+      ownTerms: () => this.#events.terms().filter((it) => it.primary.nodeId === nodeId).length,
+      later: (input) => this.#pump.later({ type: "table", input }),
+    });
+  }
+
+  #createQueue(queueId: number, parts?: QueueParts): DemandQueue {
+    const queue = this.#factory.createQueue(queueId, parts);
     const [nowMs, untilMs] = [this.#components.clock.nowMs(), this.#removedUntilMs];
     queue.take({ type: "memory", isShort: this.#isShortOfMemory, dropBytes: 0 }, nowMs);
     if (untilMs !== Infinity) queue.take({ type: "remove", untilMs }, nowMs);
@@ -568,7 +628,7 @@ export class DemandHost implements ChannelHandler {
     this.backpressure.update();
     const times = this.queue.takeTimes();
     const tally = this.#earlierTotals.addTo(this.queue.tally());
-    this.history.record(tally, times, wallClock.nowEpochMs());
+    this.history.record({ ...tally, ...this.table?.waiting }, times, wallClock.nowEpochMs());
     onItemTimes?.(this.name, times);
     if (!this.isReplicated) return;
     if (this.#pod.isDrained) this.#drained.resolve();
@@ -579,7 +639,7 @@ export class DemandHost implements ChannelHandler {
     this.outcomes.notifyMissing();
   }
 
-  #perform(effect: QueuePodEffect): void {
+  #perform(effect: HostEffect): void {
     const { channels, logger, clock } = this.#components;
     switch (effect.type) {
       case "send":
@@ -611,6 +671,9 @@ export class DemandHost implements ChannelHandler {
         return this.podChannels.send(effect.to, effect.message);
       case "writeReplica":
         return void this.#disk?.write(effect).then((written) => this.#pump.later(written));
+      case "statement":
+      case "visited":
+        return this.table?.perform(effect);
       case "fillDeclined":
         return this.#warnOfDecline(effect);
       case "requestTerm":
@@ -647,15 +710,18 @@ export class DemandHost implements ChannelHandler {
     if (term === undefined) return;
     this.#lastTerm = term;
     this.#earlierTotals.follow(queue, clock.nowMs());
-    const hasRestored = queue !== undefined && !this.#wasPrimary;
+    this.table?.followTerm();
+    const hasOtherRole = (queue !== undefined) !== this.#wasPrimary;
     this.#wasPrimary = queue !== undefined;
     if (term === before) {
-      if (hasRestored) this.#events.primaryChanged();
+      if (hasOtherRole) this.#events.primaryChanged();
       return;
     }
     this.podChannels.setPair(term.primary.nodeId, term.backup?.nodeId);
     const { role, primary, backup } = this.replication() ?? {};
-    const fields = { demand: this.name, term: term.number, role, primary, backup };
+    // The primary of a table has its queue only after its first statement.
+    const ownRole = primary === this.#components.self.nodeId ? "primary" : role;
+    const fields = { demand: this.name, term: term.number, role: ownRole, primary, backup };
     const isSameQueue = before?.queueId === term.queueId;
     if (before === undefined || isSameQueue) logger.info(fields, "the queue has a new term");
     else logger.info(fields, "the queue has ended, and another begins");
@@ -665,7 +731,7 @@ export class DemandHost implements ChannelHandler {
   }
 
   /** A bug in the engine fails the channel or call that sent the input, not the process. */
-  #onFailure(error: unknown, input: QueuePodInput | undefined): void {
+  #onFailure(error: unknown, input: HostInput | undefined): void {
     const { channels, logger } = this.#components;
     if (input?.type === "message") {
       channels.fail(input.channelId, error);

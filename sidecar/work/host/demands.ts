@@ -26,6 +26,8 @@ import { DemandHost, type DemandHostEvents } from "./demand-host.ts";
 import type { HostComponents } from "./host-components.ts";
 import { MemoryLedger } from "./memory-ledger.ts";
 import type { OutcomeWaiters } from "./outcome-streams.ts";
+import { changeDeadRows, listRows } from "./table-calls.ts";
+import { rowIdOf } from "../window/index.ts";
 import type { PreparedDemand } from "./work-options.ts";
 
 /**
@@ -138,16 +140,39 @@ export class Demands {
   }
 
   /** One page of this node's own queue. */
-  items(demand: string, { after, ...query }: ItemsQuery): Result<ItemsPage> {
+  async items(demand: string, { after, ...query }: ItemsQuery): Promise<Result<ItemsPage>> {
     const host = this.#hosts.get(demand);
     if (host === undefined) return this.#unknown(demand);
     const cursor = after === undefined ? undefined : parseUntrustedTicket(after);
     if (after !== undefined && cursor?.demand !== demand) return invalidCursor;
+    if (host.table !== undefined) {
+      const rows = await listRows(host, host.table, { ...query, ...(after && { after }) });
+      return rows.ok ? { ok: true, value: truncatePage(rows.value) } : rows;
+    }
     const page = truncatePage(host.queue.list({ ...query, after: cursor }));
     return { ok: true, value: { ...page, ...this.#coverageOf(host) } };
   }
 
-  explain(ticket: string): Result<ExplanationView> {
+  /**
+   * Runs `act` while this pod's queue has the item of a ticket, if it can have it. That needs a
+   * statement if the item is a row.
+   */
+  withItem<T>(ticket: string, act: () => Result<T> | Promise<Result<T>>) {
+    const [host, id] = [this.#hostOf(ticket), rowIdOf(ticket)];
+    return host?.table && host.isPrimary && id !== undefined ? host.table.visit([id], act) : act();
+  }
+
+  async explain(ticket: string): Promise<Result<ExplanationView>> {
+    const [table, id] = [this.#hostOf(ticket)?.table, rowIdOf(ticket)];
+    const explain = () => this.withItem(ticket, () => this.#explain(ticket));
+    if (table === undefined || id === undefined) return explain();
+    // The queue can name the item that this one waits for only if it has that first.
+    const before = await table.find((upkeep) => upkeep.rowBefore(id));
+    if (!before.ok) return before;
+    return before.value === undefined ? explain() : table.visit([before.value], explain);
+  }
+
+  #explain(ticket: string): Result<ExplanationView> {
     const found = this.find(ticket);
     if (!found.ok) return found;
     const { host, sequence } = found.value;
@@ -165,7 +190,8 @@ export class Demands {
     const { clock, waiters } = this.#components;
     const untilMs = clock.nowMs() + waitMs;
     for (;;) {
-      const now = this.item(ticket);
+      const found = this.withItem(ticket, () => this.item(ticket));
+      const now = found instanceof Promise ? await found : found;
       const remainingMs = signal?.aborted === true ? 0 : untilMs - clock.nowMs();
       if (!now.ok || now.value.outcome !== undefined || remainingMs <= 0) return now;
       if (waiters.isFull) {
@@ -195,15 +221,18 @@ export class Demands {
   }
 
   cancel(ticket: string): Promise<Result<ItemInfo>> {
-    const found = this.find(ticket);
-    if (!found.ok) return Promise.resolve(found);
-    return found.value.host.cancel(found.value.sequence);
+    return this.#change("cancel", ticket);
   }
 
   redrive(ticket: string): Promise<Result<ItemInfo>> {
-    const found = this.find(ticket);
-    if (!found.ok) return Promise.resolve(found);
-    return found.value.host.redrive(found.value.sequence);
+    return this.#change("redrive", ticket);
+  }
+
+  async #change(action: "cancel" | "redrive", ticket: string): Promise<Result<ItemInfo>> {
+    return this.withItem(ticket, () => {
+      const found = this.find(ticket);
+      return found.ok ? found.value.host[action](found.value.sequence) : found;
+    });
   }
 
   /** Covers only this node's queue. Tickets of items at other pods match nothing. */
@@ -220,6 +249,12 @@ export class Demands {
         return { ok: false, refusal: { ...invalidTicket, fieldPath: `tickets[${index}]` } };
       }
       sequences?.add(host.queue.sequenceOf(ticket) ?? 0);
+    }
+    if (host.table !== undefined && host.isPrimary) {
+      return changeDeadRows(host, host.table, action, {
+        ...selection,
+        ...(tickets && { tickets }),
+      });
     }
     const result = await host.deadItems(action, { ...selection, sequences });
     return result.ok ? { ok: true, value: { ...result.value, ...this.#coverageOf(host) } } : result;
@@ -310,7 +345,8 @@ export class Demands {
       this.#drop(host);
       return;
     }
-    if (items === 0) return;
+    // Removing a Demand deletes no row.
+    if (items === 0 || host.table !== undefined) return;
     const until = new Date(wallClock.nowEpochMs() + removedRetentionMs).toISOString();
     const message = "the Demand was removed. Its unfinished items are kept for 10 minutes";
     logger.warn({ demand: host.name, items, until }, message);

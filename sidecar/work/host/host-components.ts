@@ -8,6 +8,7 @@ import type { Logger, Timers, WallClock } from "../../../runtime/index.ts";
 import { type TickScheduler, realTickScheduler } from "../../peers/transport/index.ts";
 import type { Channels } from "../../peers/channels.ts";
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
+import type { Database } from "../postgres/index.ts";
 import type { AuthorityLink } from "../../terms/term-authority.ts";
 import { availableParallelism } from "node:os";
 import {
@@ -75,6 +76,8 @@ export interface HostComponents {
   readonly neighbourhood: Pick<Neighbourhood, "want" | "connections">;
   /** Names the primaries of replicated queues. Without it, they never get one. */
   readonly authority?: AuthorityLink | undefined;
+  /** The pod's database. It is only called for a Demand with durability Postgres. */
+  readonly database: () => Database;
   /** If absent, memory never counts as low. */
   readonly memory?: MemoryAlarm;
   /** The memory for what peers have sent and this node has not passed on yet. */

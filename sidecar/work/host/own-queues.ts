@@ -4,8 +4,9 @@ import { maxExcerptBytes } from "../core/limits.ts";
 import type { DemandHost } from "./demand-host.ts";
 import type { Demands } from "./demands.ts";
 import type { Age } from "../items/age-index.ts";
-import { searchItems } from "../queue/item-search.ts";
+import { type ItemSearch, matcherOf, searchItems } from "../queue/item-search.ts";
 import type { FailureGroup } from "../items/failure-counts.ts";
+import { mergeSources, parseCursor, type SourceEntry, startPosition } from "./row-cursors.ts";
 import type { HostComponents } from "./host-components.ts";
 import type {
   ItemAction,
@@ -25,6 +26,9 @@ const maxMessageLength = 300;
 
 /** A row of a list has this many characters of the request. */
 const maxPreviewLength = 120;
+
+/** A search for a worker or a text looks at this many rows for one page. */
+const maxTestedRows = 1_000;
 
 /** A smaller change in the difference between the two clocks is taken for noise. */
 const maxClockDriftMs = 100;
@@ -50,42 +54,106 @@ export class OwnQueues implements OwnQueueService {
       lastAtMs: Math.round(lastAtMs + offsetMs),
       byMessage: byMessage?.map(dated),
     });
-    return this.#hosts(demand).map(({ name, history, queue }) => ({
-      demand: name,
-      steps: withSteps ? history.steps(nowEpochMs) : [],
-      failures: queue.deadGroups().map(dated),
-      retries: queue.retryGroups().map(dated),
-      workers: queue.workerCounts(),
-    }));
+    return this.#hosts(demand).map((host) => {
+      const { failures, retries } = host.failureGroups();
+      return {
+        demand: host.name,
+        steps: withSteps ? host.history.steps(nowEpochMs) : [],
+        failures: failures.map(dated),
+        retries: retries.map(dated),
+        workers: host.queue.workerCounts(),
+      };
+    });
   }
 
   errorMessages(demand: string): Record<string, string> {
     const groups = this.#hosts(demand)
-      .flatMap(({ queue }) => [...queue.deadGroups(), ...queue.retryGroups()])
+      .flatMap((host) => Object.values(host.failureGroups()).flat())
       .flatMap(({ byMessage = [] }) => byMessage);
     return Object.fromEntries(groups.map(({ code, message = "" }) => [code, message]));
   }
 
-  list({ demand, cursor, ...search }: RowQuery): Result<RowPage> {
+  async list({ demand, cursor, ...search }: RowQuery): Promise<Result<RowPage>> {
     const scope = this.#cursorScope();
-    const after = cursor === undefined ? undefined : parseCursor(scope, cursor);
-    if (cursor !== undefined && after === undefined) return { ok: false, refusal: invalidCursor };
+    const from = cursor === undefined ? startPosition : parseCursor(scope, cursor);
+    if (from === undefined) return { ok: false, refusal: invalidCursor };
     const hosts = this.#hosts(demand);
-    const queues = new Map(hosts.map((host) => [host, host.queue]));
-    const found = searchItems(queues, { ...search, after });
-    const offsetMs = this.#offsetMs();
-    const items = found.items.flatMap(({ owner, age }) => {
-      const row = this.#rowOf(owner, age.sequence, offsetMs, maxPreviewLength);
-      return row === undefined ? [] : [{ ...row, cursor: cursorOf(scope, age) }];
-    });
-    const next = found.next && {
-      cursor: cursorOf(scope, found.next),
-      createdAtMs: found.next.createdAtMs + offsetMs,
-    };
-    return { ok: true, value: { items, next } };
+    const inMemory = hosts.filter(({ table }) => table === undefined);
+    const sources = [this.#searchQueues(inMemory, { ...search, after: from })];
+    const inTables = hosts.filter(({ table, isPrimary }) => table !== undefined && isPrimary);
+    if (inTables.length > 0) {
+      const rows = await this.#searchTables(inTables, search, from.rowId);
+      if (!rows.ok) return rows;
+      sources.push(rows.value);
+    }
+    return { ok: true, value: mergeSources(sources, { scope, from, limit: search.limit }) };
   }
 
-  item(ticket: string): ReturnType<OwnQueueService["item"]> {
+  async item(ticket: string): ReturnType<OwnQueueService["item"]> {
+    return this.#demands.withItem(ticket, () => this.#item(ticket));
+  }
+
+  async withPayloads(ticket: string): Promise<Result<ItemInfo>> {
+    return this.#demands.withItem(ticket, () => this.#withPayloads(ticket));
+  }
+
+  #searchQueues(hosts: readonly DemandHost[], search: ItemSearch): SourceEntry[] {
+    const { items, next } = searchItems(new Map(hosts.map((it) => [it, it.queue])), search);
+    const offsetMs = this.#offsetMs();
+    const entryOf = ({ createdAtMs, sequence }: Age): SourceEntry => ({
+      createdAtMs: createdAtMs + offsetMs,
+      position: { createdAtMs, sequence },
+    });
+    const entries = items.map(({ owner, age }) => ({
+      ...entryOf(age),
+      row: this.#rowOf(owner, age.sequence, offsetMs, maxPreviewLength),
+    }));
+    return next === undefined ? entries : [...entries, entryOf(next)];
+  }
+
+  /** A table knows states, keys and codes. The other fields are tested on its rows. */
+  async #searchTables(
+    hosts: readonly DemandHost[],
+    search: ItemSearch,
+    after: number,
+  ): Promise<Result<SourceEntry[]>> {
+    const limit = (search.worker ?? search.search) === undefined ? search.limit : maxTestedRows;
+    const query = { ...search, after, isDescending: true, limit: limit + 1 };
+    const found: { readonly host: DemandHost; readonly id: number }[] = [];
+    for (const host of hosts) {
+      const ids = await host.table?.find((upkeep) => upkeep.list(query));
+      if (ids?.ok === false) return ids;
+      found.push(...(ids?.value ?? []).map((id) => ({ host, id })));
+    }
+    const page = found.sort((one, other) => other.id - one.id).slice(0, limit);
+    const [entries, isMatch, offsetMs] = [
+      new Array<SourceEntry>(),
+      matcherOf(search),
+      this.#offsetMs(),
+    ];
+    for (const [host, own] of Map.groupBy(page, (it) => it.host)) {
+      const ids = own.map(({ id }) => id);
+      const visited = await host.table?.visit([...ids], (sequences) => {
+        for (const sequence of sequences) {
+          const [rowId = 0, item] = [ids.shift(), host.queue.paging.get(sequence ?? 0)];
+          if (item === undefined) continue;
+          const isFound = isMatch(item, host.queue);
+          const row = isFound
+            ? this.#rowOf(host, item.sequence, offsetMs, maxPreviewLength)
+            : undefined;
+          entries.push({ row, createdAtMs: item.createdAtMs + offsetMs, position: { rowId } });
+        }
+        return { ok: true, value: undefined };
+      });
+      if (visited?.ok === false) return visited;
+    }
+    entries.sort((one, other) => (other.position.rowId ?? 0) - (one.position.rowId ?? 0));
+    const last = found.length > limit ? entries.slice(-1) : [];
+    const rows = entries.filter(({ row }) => row !== undefined);
+    return { ok: true, value: [...rows, ...last.map((it) => ({ ...it, row: undefined }))] };
+  }
+
+  #item(ticket: string): Awaited<ReturnType<OwnQueueService["item"]>> {
     const found = this.#find(ticket);
     if (!found.ok) return found;
     const { host, sequence, item } = found.value;
@@ -101,7 +169,7 @@ export class OwnQueues implements OwnQueueService {
     return { ok: true, value: { ...row, attempts } };
   }
 
-  withPayloads(ticket: string): Result<ItemInfo> {
+  #withPayloads(ticket: string): Result<ItemInfo> {
     const found = this.#find(ticket);
     if (!found.ok) return found;
     const { host, sequence, item } = found.value;
@@ -124,12 +192,18 @@ export class OwnQueues implements OwnQueueService {
       }
       if (action === "cancel") return item.state === "cancelled" ? repeated : host.cancel(sequence);
       if (item.state !== "dead") return notDead(item.state);
+      // The rows of a table are in its queue at different times.
+      if (host.table)
+        return host.deadItems("discard", { sequences: new Set([sequence]), limit: 1 });
       const discard = discards.get(host) ?? discardLater(host, tickets);
       discards.set(host, discard);
       return discard;
     };
     const results = await Promise.all(
-      [...new Set(tickets)].map(async (ticket) => ({ ticket, result: await change(ticket) })),
+      [...new Set(tickets)].map(async (ticket) => ({
+        ticket,
+        result: await this.#demands.withItem(ticket, () => change(ticket)),
+      })),
     );
     return {
       changed: results.filter(({ result }) => result.ok).map(({ ticket }) => ticket),
@@ -210,18 +284,6 @@ function previewOf(
   if (line === undefined) return undefined;
   const isWhole = request.length < maxExcerptBytes && line.length <= maxLength;
   return isWhole ? line : `${line.slice(0, maxLength).toWellFormed()}…`;
-}
-
-function cursorOf(scope: string, { createdAtMs, sequence }: Age): string {
-  return [scope, createdAtMs, sequence].join("_");
-}
-
-function parseCursor(scope: string, cursor: string): Age | undefined {
-  const [, createdAtMs = 0, sequence = 0] = cursor.split("_").map(Number);
-  const age = { createdAtMs, sequence };
-  return Number.isFinite(createdAtMs + sequence) && cursorOf(scope, age) === cursor
-    ? age
-    : undefined;
 }
 
 /** Begins after the caller has looked up all tickets, so that none has been discarded by then. */

@@ -4,8 +4,15 @@ import type { Refusal } from "../../refusals/refusal.ts";
 
 const tryAgain = "Try again. If this lasts, run `spillway status`.";
 
-/** @param primary of a replicated queue. Undefined if this pod knows of none. */
-export function primaryAway(primary: NodeId | undefined): Refusal {
+/**
+ * @param primary of a replicated queue. Undefined if this pod knows of none.
+ * @param problem why this pod cannot use the queue's database, if that is so.
+ */
+export function primaryAway(primary: NodeId | undefined, problem?: string): Refusal {
+  if (problem !== undefined) {
+    const detail = `${problem} A change may still have been made.`;
+    return { code: "QUEUE_AWAY", detail, retryAfterMs: 1_000 };
+  }
   const cause =
     primary === undefined
       ? "The Demand has no primary yet."

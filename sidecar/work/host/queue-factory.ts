@@ -2,7 +2,9 @@
 import { nextCronEpochMs } from "../../../runtime/calendar.ts";
 import { compareContracts } from "../../contract/contract-difference.ts";
 import type { Term } from "../../terms/queue-term.ts";
+import type { DemandComponents } from "../core/ports.ts";
 import type { Tickets } from "../core/ticket.ts";
+import { type DemandOptions, isOneQueue } from "../items/demand-options.ts";
 import { DemandQueue } from "../queue/demand-queue.ts";
 import { QueuePod, type QueuePodComponents, type StoredReplica } from "../replication/index.ts";
 import { validatePayload } from "./contracts.ts";
@@ -13,6 +15,11 @@ import type { PreparedDemand } from "./work-options.ts";
 /** The parts of a pod that its host supplies. */
 interface HostParts extends Required<Pick<QueuePodComponents, "createQueue" | "memory">> {
   readonly terms: () => readonly Term[];
+}
+
+/** What differs for the queue of a window. */
+export interface QueueParts extends Pick<DemandComponents, "tickets" | "scheduledTicket"> {
+  readonly options: DemandOptions;
 }
 
 export class QueueFactory {
@@ -26,7 +33,7 @@ export class QueueFactory {
   constructor(components: HostComponents, prepared: () => PreparedDemand) {
     this.#components = components;
     this.#prepared = prepared;
-    this.#isReplicated = prepared().options.queue.durability === "replicated";
+    this.#isReplicated = isOneQueue(prepared().options);
   }
 
   /** The issuer of tickets for the queue of the pod's term. */
@@ -69,8 +76,12 @@ export class QueueFactory {
     return this.#pod;
   }
 
-  createQueue(queueId: number): DemandQueue {
-    const { name, contract, options } = this.#prepared();
+  createQueue(queueId: number, parts?: QueueParts): DemandQueue {
+    const { name, contract } = this.#prepared();
+    const { options, ...own } = parts ?? {
+      options: this.#prepared().options,
+      tickets: this.tickets,
+    };
     const { self, random, wallClock } = this.#components;
     const calendar = { nowEpochMs: () => wallClock.nowEpochMs(), nextEpochMs: nextCronEpochMs };
     // Read on each call, because the contract of a running Demand can change.
@@ -80,7 +91,7 @@ export class QueueFactory {
       {
         self,
         random,
-        tickets: this.tickets,
+        ...own,
         ...(this.#isReplicated && { queueId }),
         // The stand-in runs no schedules.
         ...(queueId > 0 && { calendar }),

@@ -60,6 +60,8 @@ export class ItemStore {
   readonly retries = new Retries();
   /** Whether the whole process is short of memory. */
   isShortOfMemory = false;
+  /** See ../queue/paging.ts. */
+  parksRedriven = false;
   readonly #tickets: Tickets;
   readonly #items = new SequenceMap<KnownItem>();
   readonly #keys = new ChurnMap<string, KnownItem>();
@@ -224,6 +226,25 @@ export class ItemStore {
   /** Has the item's record written again, after a change that is not recorded otherwise. */
   markChanged(item: Item): void {
     this.#changed?.add(item.sequence);
+  }
+
+  unmarkChanged(sequence: number): void {
+    this.#changed?.delete(sequence);
+  }
+
+  /** Drops an item that is stored elsewhere, with its key. It must not be leased. */
+  forget(known: KnownItem): void {
+    if (known instanceof Item) expectState(known, known.state !== "leased");
+    if (known instanceof EndedItem) this.#outcomes.remove(known);
+    else if (known.state === "dead") this.#dead.remove(known);
+    else {
+      this.#close(known);
+      this.retries.forget(known);
+      this.#keyBytes.ended += textBytes(known.idempotencyKey);
+    }
+    if (this.#ownsKey(known)) this.#keys.delete(known.idempotencyKey ?? "");
+    this.#remove(known);
+    this.unmarkChanged(known.sequence);
   }
 
   /** The sequences that changed since the last call. Some of their items may have been dropped. */
@@ -414,6 +435,7 @@ export class ItemStore {
     resetAttempts(item);
     item.order = 0;
     item.deadlineAtMs = nowMs + item.lifetimeMs;
+    if (this.parksRedriven) this.ready.parked.add(item.sequence);
     this.#countPending(item, 1);
     this.#append(item);
     this.#makeReady(item, nowMs);

@@ -139,6 +139,16 @@ export class Limiter {
     );
   }
 
+  /** @param name is empty for the items without a key. */
+  find(name: string): Key | undefined {
+    return name === "" ? this.#none : this.#named.get(name);
+  }
+
+  /** The names of the keys that are held or at a limit. Scans the keys. */
+  blockedKeys(): string[] {
+    return this.#keys().flatMap(({ isBlocked, name }) => (isBlocked ? name : []));
+  }
+
   /** The number of open items with this key. */
   openItems(name: string | undefined): number {
     return (name === undefined ? this.#none : this.#named.get(name))?.openItems ?? 0;
@@ -199,7 +209,7 @@ export class Limiter {
    * @returns the number of holds.
    */
   liftHolds(name: string | undefined): number {
-    const keys = name === undefined ? this.#keys() : [name ? this.#named.get(name) : this.#none];
+    const keys = name === undefined ? this.#keys() : [this.find(name)];
     const held = keys
       .filter((key) => key !== undefined)
       .filter((key) => key.heldUntilMs > this.#nowMs);

@@ -96,6 +96,7 @@ export class OutcomeLog {
     this.#entries[this.#lowerBound(item.outcomeNumber - 1)] = item.outcomeNumber;
     this.#live -= 1;
     this.#count(item, -1);
+    this.#excerptBytes -= excerptSizeOf(item);
     this.#compact();
   }
 

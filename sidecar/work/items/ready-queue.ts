@@ -32,6 +32,8 @@ const byPosition: HeapAccess<Item> = {
 /** Each change costs O(log n). */
 export class ReadyQueue {
   readonly uniqueKeys = new UniqueKeys();
+  /** The sequences of items that are never grantable. See ../queue/paging.ts. */
+  readonly parked = new Set<number>();
   /** The priorities that have been used, the highest first. Most queues have one. */
   readonly #levels: Level<Item>[] = [];
   /** The open items of each ordering key. No heap is empty. */
@@ -54,9 +56,15 @@ export class ReadyQueue {
     key.put(item);
   }
 
+  /** The number of lanes of a priority that have an item to grant. */
+  lanesOf(priority: number): number {
+    return this.#levels.find((it) => it.priority === priority)?.size ?? 0;
+  }
+
   /** Adds an item that has become ready. */
   add(item: Item): void {
     if (this.blockedBy(item) !== undefined) return;
+    if (this.parked.size > 0 && this.parked.has(item.sequence)) return;
     if ((this.uniqueKeys.first(item.uniqueKey) ?? item) !== item) return;
     const lane = laneOf(item);
     lane.add(item);

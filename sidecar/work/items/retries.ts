@@ -24,6 +24,8 @@ export class Retries {
   readonly #failedInARow = new Set<Item>();
   /** The latest failed attempts that got a retry, each with the value of `done` at its time. */
   readonly #latest: { readonly code: string; readonly atMs: number; readonly done: number }[] = [];
+  /** When the last item is due that has failed in a row, and has then left the window. */
+  #leftUntilMs = -Infinity;
 
   /** Call this when an item was delayed, or its delay has changed. */
   review(item: Item): void {
@@ -36,6 +38,14 @@ export class Retries {
   remove(item: Item): void {
     this.#waiting.remove(item);
     this.#failedInARow.delete(item);
+  }
+
+  /** Call this when a waiting item leaves the queue, and stays in its table. */
+  forget(item: Item): void {
+    if (this.#failedInARow.has(item)) {
+      this.#leftUntilMs = Math.max(this.#leftUntilMs, item.delayedUntilMs);
+    }
+    this.remove(item);
   }
 
   /** Counts a failed attempt that was not the item's last. */
@@ -54,18 +64,26 @@ export class Retries {
     return items.sort((one, other) => failedAtMs(one) - failedAtMs(other));
   }
 
-  /** @returns undefined while the work is healthy. */
-  failing(pendingItems: number, nowMs: number): DemandReport["failing"] {
+  /**
+   * @param waiting the items that wait for a retry, by their codes, if the queue lacks some.
+   * @returns undefined while the work is healthy.
+   */
+  failing(
+    pendingItems: number,
+    nowMs: number,
+    waiting: ReadonlyMap<string, number> = this.#waiting.counts(),
+  ): DemandReport["failing"] {
     if (pendingItems === 0) return undefined;
     const latest = this.#latest.filter(({ atMs }) => nowMs - atMs < windowLimits.maxAgeMs);
     const [done = 0, successes = 0] = [latest[0], latest.at(-1)].map(
       (failure) => this.done - (failure?.done ?? this.done),
     );
-    const retrying = this.#waiting.size;
+    const retrying = [...waiting.values()].reduce((sum, count) => sum + count, 0);
     const failures = Math.max(retrying, successes < thresholds.successes ? latest.length : 0);
     const areMany = failures >= Math.max(thresholds.failures, done * thresholds.shareOfDone);
-    if (!areMany && this.#failedInARow.size === 0) return undefined;
-    const counts = this.#waiting.counts();
+    const isInARow = retrying > 0 && (this.#failedInARow.size > 0 || nowMs < this.#leftUntilMs);
+    if (!areMany && !isInARow) return undefined;
+    const counts = new Map(waiting);
     for (const { code } of latest) counts.set(code, (counts.get(code) ?? 0) + 1);
     const [code] = [...counts].reduce((most, it) => (it[1] > most[1] ? it : most));
     return { code, retrying, failed: latest.length, done };

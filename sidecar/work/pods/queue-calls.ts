@@ -166,7 +166,8 @@ export class QueueCalls {
     });
     if (!described.ok || described.value.replication?.role !== "primary") return own;
     const shared = { ...described.value.replication, role: replication.role };
-    return { ...described.value, replication: shared, isStopping, droppedInSeconds };
+    const database = own.database && { ...described.value.database, problem: own.database.problem };
+    return { ...described.value, replication: shared, database, isStopping, droppedInSeconds };
   }
 
   #itemCall(ticket: string, operation: ItemOperation, waitMs = 0): Call<ItemInfo> {
@@ -209,7 +210,7 @@ export class QueueCalls {
     if (host?.isReplicated !== false || issuer === undefined) {
       const primary = host?.term?.primary.nodeId;
       const result = primary === undefined ? undefined : await this.#ask(primary, call);
-      return result ?? { ok: false, refusal: primaryAway(primary) };
+      return result ?? { ok: false, refusal: primaryAway(primary, host?.table?.problem) };
     }
     const pods = this.#components.podsOf(demand);
     const successors = host.options.queue.durability === "disk" ? pods : [];

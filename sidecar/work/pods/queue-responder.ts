@@ -124,10 +124,10 @@ export class QueueResponder implements ChannelHandler {
     return this.#execute(call);
   }
 
-  #list({ limit, after, state: name }: ListCall): QueueResponse {
+  async #list({ limit, after, state: name }: ListCall): Promise<QueueResponse> {
     const state = itemStates.find((known) => known === name);
     if (state !== name) return { case: "page", value: {} };
-    const page = this.#demands.items(this.#demand, { limit, after, state });
+    const page = await this.#demands.items(this.#demand, { limit, after, state });
     if (!page.ok) return refusalResponse(page.refusal);
     const nowMs = this.#components.clock.nowMs();
     const items = page.value.items.map((item) => itemMessageOf(item.ticket, item, nowMs));
@@ -159,7 +159,7 @@ export class QueueResponder implements ChannelHandler {
       case ItemOperation.REDRIVE:
         return this.#itemResponse(await demands.redrive(ticket));
       case ItemOperation.EXPLAIN: {
-        const explained = demands.explain(ticket);
+        const explained = await demands.explain(ticket);
         return explained.ok
           ? explanationResponse(explained.value)
           : refusalResponse(explained.refusal);

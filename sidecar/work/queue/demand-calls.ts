@@ -105,9 +105,9 @@ export class DemandCalls {
    * full queue does not cost a nightly job its turn. Each schedule has at most one open item.
    */
   addScheduled(nowMs: number): void {
-    const { schedules, store, isEnding } = this.#state;
+    const { schedules, store, isEnding, components } = this.#state;
     if (isEnding || nowMs < schedules.nextDeadlineMs) return;
-    const add = { calls: [], contractTag: 0, ticket: undefined, receivedAtMs: nowMs };
+    const add = { calls: [], contractTag: 0, receivedAtMs: nowMs };
     const queue: ScheduledQueue = {
       makeWay: (ticket) => {
         const item = store.byTicket(ticket);
@@ -116,8 +116,10 @@ export class DemandCalls {
         this.#supersede(item, "the next time of its schedule", nowMs);
         return true;
       },
-      add: ({ request }, runAtEpochMs) =>
-        this.#accept({ ...add, request, options: { runAtEpochMs } }, nowMs).ticket,
+      add: ({ request }, runAtEpochMs) => {
+        const ticket = components.scheduledTicket?.();
+        return this.#accept({ ...add, ticket, request, options: { runAtEpochMs } }, nowMs).ticket;
+      },
     };
     schedules.run(queue, nowMs);
   }

@@ -90,6 +90,7 @@ import {
 } from "../core/item.ts";
 import { sameContract } from "../core/contract-cache.ts";
 import { failureOf, lastAttempts } from "../items/item-attempts.ts";
+import { Paging } from "./paging.ts";
 import { toRecord } from "./item-record.ts";
 import { itemInfoOf, ticketOf, ticketPartsOf } from "../items/item-snapshot.ts";
 import { type Charge, type PodMemory, shareToEvict } from "../core/memory-charge.ts";
@@ -124,6 +125,7 @@ const announcePeriodMs = 200;
  */
 export class DemandQueue {
   readonly name: string;
+  readonly paging: Paging;
   readonly #state: DemandState;
   readonly #calls: DemandCalls;
   #announcedAtMs = -Infinity;
@@ -140,6 +142,7 @@ export class DemandQueue {
     this.name = spec.name;
     this.#state = new DemandState(spec, components);
     this.#calls = new DemandCalls(this.#state);
+    this.paging = new Paging(this.#state);
   }
 
   /**

@@ -19,7 +19,7 @@ const maxCodeLength = 64;
 export function demandReport(state: DemandState, nowMs: number): DemandReport {
   const { store, options } = state;
   const schedules = state.schedules.statuses().map(scheduleReport);
-  const failing = store.retries.failing(store.pendingItems, nowMs);
+  const failing = failingOf(state, { pendingItems: store.pendingItems }, nowMs);
   return {
     name: state.name,
     request: state.contract.request,
@@ -34,7 +34,7 @@ export function demandReport(state: DemandState, nowMs: number): DemandReport {
       .map((provider) => providerReport(state, provider)),
     progress: longestProgress(state, nowMs),
     fullRefusals: formatFullRefusals(state, nowMs),
-    ...(failing && { failing: { ...failing, code: oneLine(failing.code, maxCodeLength) } }),
+    ...(failing && { failing }),
     lastDead: lastDeadOf(store, nowMs),
     deadDropped: formatDeadDropped(store, nowMs),
     ...(state.removed && { droppedInSeconds: Math.max(0, state.removedUntilMs - nowMs) / 1_000 }),
@@ -43,6 +43,16 @@ export function demandReport(state: DemandState, nowMs: number): DemandReport {
     ...(isRecent(state.lastKeyedMs, nowMs) && { usesKeys: true }),
     paused: options.paused,
   };
+}
+
+/** See `Retries.failing`. */
+export function failingOf(
+  { store }: DemandState,
+  counts: { readonly pendingItems: number; readonly retries?: ReadonlyMap<string, number> },
+  nowMs: number,
+): DemandReport["failing"] {
+  const failing = store.retries.failing(counts.pendingItems, nowMs, counts.retries);
+  return failing && { ...failing, code: oneLine(failing.code, maxCodeLength) };
 }
 
 export function demandSnapshot(state: DemandState, waiters: number, nowMs: number): DemandSnapshot {

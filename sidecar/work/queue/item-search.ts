@@ -65,14 +65,13 @@ export function searchItems<Q>(
     }
   }
   const items: FoundItems<Q>["items"][number][] = [];
-  const hasText = search.search === undefined ? () => true : textMatcher(search.search);
+  const isMatch = matcherOf(search);
   let next: Age | undefined;
   for (let scanned = 0; scanned < maxScannedItems && items.length < search.limit; scanned++) {
     const source = sources.peek();
     if (source === undefined) break;
     next = source.item;
-    const isFound = matches(source.item, search) && hasText(source.item, source.queue);
-    if (isFound) items.push({ owner: source.owner, age: source.item });
+    if (isMatch(source.item, source.queue)) items.push({ owner: source.owner, age: source.item });
     const older = source.rest.next().value;
     source.item = older ?? source.item;
     if (older === undefined) sources.remove(source);
@@ -81,8 +80,15 @@ export function searchItems<Q>(
   return { items, next: sources.size === 0 ? undefined : next };
 }
 
-function matches(item: KnownItem, { key, code, worker }: ItemSearch): boolean {
+/** Tests an item for all fields of a search that say what is wanted. */
+export function matcherOf(search: ItemSearch): (item: KnownItem, queue: DemandQueue) => boolean {
+  const hasText = search.search === undefined ? () => true : textMatcher(search.search);
+  return (item, queue) => matches(item, search) && hasText(item, queue);
+}
+
+function matches(item: KnownItem, { state, key, code, worker }: ItemSearch): boolean {
   return (
+    (state === undefined || item.state === state) &&
     (key === undefined || hasKey(item, key)) &&
     (code === undefined || hasCode(failureOf(item), code)) &&
     (worker === undefined || lastAttempts(item, 0).some((it) => it.worker === worker))

@@ -39,6 +39,23 @@ export function validateItem(
   );
 }
 
+/** What else an add must meet if the items of its queue are rows. */
+export function validateRowOptions(
+  options: AddOptions,
+  nowEpochMs: number,
+): WorkRefusal | undefined {
+  const { uniqueKey, submitter, runAtEpochMs } = options;
+  if (uniqueKey !== undefined || submitter !== undefined) {
+    const what = uniqueKey === undefined ? "named producers or submitters" : "unique keys";
+    const detail =
+      `A Demand with durability Postgres has no ${what}. Leave it out, or use a Demand with ` +
+      "durability Replicated.";
+    return { code: "INVALID_ARGUMENT", detail };
+  }
+  if (runAtEpochMs === undefined || validateRunAt(options) !== undefined) return undefined;
+  return validateTimes({ ...options, delayMs: Math.max(0, Math.ceil(runAtEpochMs - nowEpochMs)) });
+}
+
 /** `validateItem` leaves this out for an add with `runAt`, whose delay only the queue knows. */
 export function validateTimes(options: AddOptions): WorkRefusal | undefined {
   const { delayMs, deadlineMs, runAtEpochMs } = options;

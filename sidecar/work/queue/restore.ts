@@ -39,7 +39,7 @@ export function* restoreRecords(
   records: Iterable<RestoredRecord>,
   nowMs: number,
 ): Generator<number | undefined, void> {
-  const { store, schedules, tickets } = state;
+  const { store, tickets } = state;
   const waiting = new IndexedHeap<Waiting>({
     before: isBefore,
     indexOf: (it) => it.heapIndex,
@@ -55,11 +55,8 @@ export function* restoreRecords(
   const held: Item[] = [];
   for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
     const { restored } = next;
-    const { record, sequence } = restored;
-    if (record.state === "hold") store.limiter.restoreHold(restored);
-    else if (record.state === "key") store.retainedKeys.restore(restored);
-    else if (record.state === "schedule") schedules.restore(restored);
-    else restoreItem(state, restored, nowMs);
+    const { sequence } = restored;
+    restoreRecord(state, restored, nowMs);
     const item = store.get(sequence);
     if (item instanceof Item && item.holds > 0 && item.state === "ready") held.push(item);
     yield sequence;
@@ -69,6 +66,16 @@ export function* restoreRecords(
     store.moveToBack(item);
     yield undefined;
   }
+}
+
+/** Takes over one record of any kind. */
+export function restoreRecord(state: DemandState, restored: RestoredRecord, nowMs: number): void {
+  const { store, schedules } = state;
+  const kind = restored.record.state;
+  if (kind === "hold") store.limiter.restoreHold(restored);
+  else if (kind === "key") store.retainedKeys.restore(restored);
+  else if (kind === "schedule") schedules.restore(restored);
+  else restoreItem(state, restored, nowMs);
 }
 
 /** Lets each restored lease last a whole duration from now, however long the restore has taken. */

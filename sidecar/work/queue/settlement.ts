@@ -151,10 +151,10 @@ export class Settler {
     this.#store.requeue(item, at.nowMs, at.nowMs);
   }
 
-  /** Ends an item that was cancelled or passed its deadline, and withdraws its lease. */
+  /** Ends an item that was cancelled, is past its deadline or is invalid, and its lease. */
   withdraw(
     item: Item,
-    state: "cancelled" | "expired",
+    state: "cancelled" | "expired" | "dead",
     system: { readonly code: SystemCode; readonly message: string },
     nowMs: number,
   ): void {

@@ -54,8 +54,9 @@ export class ForwardedAdds {
   readonly #senders = new Map<NodeId, Sender>();
   /** Calls are negative, so that they differ from those of the host. */
   readonly #calls = new ChurnMap<number, Call>();
-  /** The pods that await the outcome of an open item, by its sequence. */
-  readonly #watchers = new ChurnMap<number, NodeId[]>();
+  readonly #lookUp: ((ticket: string) => boolean) | undefined;
+  /** The pods that await the outcome of an open item, by `#nameOf` it. */
+  readonly #watchers = new ChurnMap<number | string, NodeId[]>();
   readonly #diskRefusals: Sender[] = [];
   /** The tickets that pods have begun to await, one list for each message. */
   readonly #watchLists: { readonly sender: Sender; readonly tickets: readonly string[] }[] = [];
@@ -63,7 +64,12 @@ export class ForwardedAdds {
   /** The last call before this tick. */
   #routedCall = 0;
 
-  constructor(queue: DemandQueue, log: ReplicaLog | undefined) {
+  /**
+   * @param lookUp is for a queue that has only some of its items. It gets each watched ticket that
+   *   the queue lacks, and returns whether the item may exist. Call `lookedUp` unless that is open.
+   */
+  constructor(queue: DemandQueue, log: ReplicaLog | undefined, lookUp?: (it: string) => boolean) {
+    this.#lookUp = lookUp;
     this.#queue = queue;
     this.#log = log;
   }
@@ -101,6 +107,16 @@ export class ForwardedAdds {
       const issuer = parseTicket(ticket);
       return issuer?.nodeId === nodeId && issuer.incarnation < incarnation;
     });
+  }
+
+  /** The queue now has the item of this ticket, if it exists. */
+  lookedUp(ticket: string): void {
+    const item = this.#queue.item(this.#queue.sequenceOfForeign(ticket) ?? 0);
+    if (item !== undefined && item.outcome === undefined) return;
+    for (const nodeId of this.#watchers.get(ticket) ?? []) {
+      this.#senders.get(nodeId)?.ended.push({ ticket, item });
+    }
+    this.#watchers.delete(ticket);
   }
 
   /** Withdraws a pod's adds that wait for capacity. It repeats them if it comes back. */
@@ -176,24 +192,29 @@ export class ForwardedAdds {
 
   #watch(sender: Sender, ticket: string, sequence = 0): void {
     const item = this.#queue.item(sequence);
-    if (item === undefined || item.outcome !== undefined) {
+    if (item === undefined ? this.#lookUp?.(ticket) !== true : item.outcome !== undefined) {
       sender.ended.push({ ticket, item });
       return;
     }
-    const watchers = this.#watchers.get(sequence) ?? [];
-    if (!watchers.includes(sender.nodeId))
-      this.#watchers.set(sequence, [...watchers, sender.nodeId]);
+    const name = this.#nameOf({ ticket, sequence });
+    const watchers = this.#watchers.get(name) ?? [];
+    if (!watchers.includes(sender.nodeId)) this.#watchers.set(name, [...watchers, sender.nodeId]);
+  }
+
+  /** A sequence is faster, but an item gets another each time that it is loaded. */
+  #nameOf({ ticket, sequence }: Pick<ItemInfo, "ticket" | "sequence">): number | string {
+    return this.#lookUp === undefined ? sequence : ticket;
   }
 
   #announce(item: ItemInfo): void {
     const { ticket, outcome } = item;
-    const watchers = this.#watchers.get(item.sequence) ?? [];
+    const watchers = this.#watchers.get(this.#nameOf(item)) ?? [];
     const issuer = (outcome?.run ?? 1) > 1 ? parseTicket(ticket)?.nodeId : undefined;
     const isUnasked = issuer !== undefined && !watchers.includes(issuer);
     for (const nodeId of isUnasked ? [...watchers, issuer] : watchers) {
       this.#senders.get(nodeId)?.ended.push({ ticket, item });
     }
-    this.#watchers.delete(item.sequence);
+    this.#watchers.delete(this.#nameOf(item));
   }
 }
 

@@ -70,6 +70,7 @@ export class Forwarder {
   /** No add up to this number is pending. */
   #confirmedThrough = 0;
   #round = 0;
+  #wakesPrimary = false;
   #unsent = nothingUnsent();
   #unacknowledged: "unwanted" | "wanted" | "received" = "unwanted";
 
@@ -85,6 +86,15 @@ export class Forwarder {
 
   get pendingBytes(): number {
     return this.#pendingBytes;
+  }
+
+  get watches(): number {
+    return this.#watched.size;
+  }
+
+  /** Has a message sent to the primary, even if there is nothing else to say. */
+  wakePrimary(): void {
+    this.#wakesPrimary = true;
   }
 
   add(input: Extract<DemandInput, { readonly type: "add" }>, nowMs: number): void {
@@ -190,7 +200,9 @@ export class Forwarder {
   flush(): Forward[] {
     const { adds, abandoned, watched, acknowledged, wantsUnacknowledged } = this.#unsent;
     const entries = adds.length + abandoned.length + watched.length + acknowledged.length;
-    if (entries === 0 && !wantsUnacknowledged) return [];
+    const wakes = this.#wakesPrimary && entries === 0;
+    this.#wakesPrimary = false;
+    if (entries === 0 && !wantsUnacknowledged && !wakes) return [];
     this.#unsent = nothingUnsent();
     const { tickets } = this.#components;
     for (const add of adds) add.ticket ||= tickets.write(tickets.next());
@@ -201,7 +213,7 @@ export class Forwarder {
       ...inMessages(abandoned, () => 0).map((it) => ({ ...empty, abandoned: it })),
       ...inMessages(watched, () => 0).map((it) => ({ ...empty, watched: it })),
       ...inMessages(acknowledged, () => 0).map((it) => ({ ...empty, acknowledged: it })),
-      ...(wantsUnacknowledged ? [{ ...empty, wantsUnacknowledged }] : []),
+      ...(wantsUnacknowledged || wakes ? [{ ...empty, wantsUnacknowledged }] : []),
     ];
   }
 

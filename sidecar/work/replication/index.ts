@@ -1,6 +1,10 @@
 /** One queue for a whole Demand. queue-pod.ts explains the protocol. */
-export type { PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";
-export type { QueuePodComponents } from "./pod-state.ts";
+export { ForwardedAdds } from "./forwarded-adds.ts";
+export { Forwarder, type ForwarderComponents } from "./forwarder.ts";
+export type { Outgoing, PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";
+export { PodOutbox } from "./pod-outbox.ts";
+export { hasSamePrimary, type QueuePodComponents } from "./pod-state.ts";
+export type { PrimaryEffect } from "./primary.ts";
 export { QueuePod } from "./queue-pod.ts";
 export type {
   ReplicaHeader,

@@ -6,7 +6,7 @@ import { memberOf } from "../../terms/term-messages.ts";
 import type { PodMemory } from "../core/memory-charge.ts";
 import type { DemandEffect } from "../queue/demand-events.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
-import { UncommittedEffects } from "../queue/uncommitted-effects.ts";
+import { HeldEffects, stallMs } from "../queue/held-effects.ts";
 import { BackupStream, type Heartbeat } from "./backup-stream.ts";
 import { ForwardedAdds } from "./forwarded-adds.ts";
 import type { Outgoing, PrimaryInput } from "./pod-events.ts";
@@ -16,9 +16,6 @@ import { patience, replacementWaitMs, type Witnesses } from "./witnesses.ts";
 
 /** A pod that stayed silent while it was filled is not tried again for this long. */
 const cooldownMs = 10_000;
-
-/** After this long without a tick or a confirmation, workers may miss their renewals. */
-const stallMs = 1_500;
 
 export type PrimaryEffect = DemandEffect | Outgoing;
 
@@ -38,16 +35,12 @@ export class Primary {
   readonly #log: ReplicaLog | undefined;
   readonly #isGroupOfOne: boolean;
   readonly #memory: () => PodMemory | undefined;
-  readonly #uncommitted = new UncommittedEffects<PrimaryEffect>();
+  readonly #held: HeldEffects<Outgoing>;
   readonly #cooldownsUntilMs = new Map<NodeId, number>();
-  /** The channels and calls whose other ends must learn it if this pod loses the queue. */
-  readonly #channels = new Set<number>();
-  readonly #calls = new Set<number>();
   #streams: BackupStream[] = [];
   #lastStream = 0;
   #term: Term;
   #tick = 0;
-  #sentGrants = 0;
   #lastTickMs: number;
   /** Since when the backup has been stopping, with no pod in sight that could replace it. */
   #unreplacedSinceMs: number | undefined;
@@ -69,7 +62,7 @@ export class Primary {
     this.#isGroupOfOne = isGroupOfOne;
     this.#memory = memory;
     queue.trackChanges(!isGroupOfOne || log !== undefined);
-    queue.holdGrants();
+    this.#held = new HeldEffects(queue);
     const { backup } = start.term;
     if (backup !== undefined) this.#open(backup, start.base).phase = { name: "named" };
   }
@@ -117,7 +110,7 @@ export class Primary {
   }
 
   get uncommittedBytes(): number {
-    return this.#uncommitted.bytes;
+    return this.#held.bytes;
   }
 
   /** Continues in a later term. Only its backup is needed from now on. */
@@ -140,10 +133,7 @@ export class Primary {
   }
 
   take(input: PrimaryInput, nowMs: number): void {
-    if (input.type === "channelOpened") this.#channels.add(input.channelId);
-    else if (input.type === "channelLost") this.#channels.delete(input.channelId);
-    else if ("call" in input) this.#calls.add(input.call);
-    this.queue.take(input, nowMs);
+    this.#held.take(input, nowMs);
   }
 
   /** Ends the queue's tick, and holds its effects. */
@@ -155,7 +145,7 @@ export class Primary {
     this.wake();
     for (const stream of this.#streams) stream.changed(changes, this.#tick);
     this.writeChanges(changes, this.version, nowMs);
-    this.#uncommitted.add(effects, { tick: this.#tick, write: this.#log?.lastWrite ?? 0 });
+    this.#held.add(effects, { tick: this.#tick, write: this.#log?.lastWrite ?? 0 });
   }
 
   /** Gives the changes of a tick to the disk, if there is one. */
@@ -181,15 +171,7 @@ export class Primary {
     }
     const isDiskless = this.#isGroupOfOne && this.#log?.hasFailed === true;
     const write = isDiskless ? Infinity : (this.#log?.finishedWrite ?? 0);
-    const released = this.#uncommitted.release({ tick: this.#committedTick, write });
-    for (const effect of released) {
-      if (effect.type === "send" && effect.message.kind.case === "deliver") {
-        this.#sentGrants += effect.message.kind.value.items.length;
-        this.queue.grantsSent(this.#sentGrants, nowMs);
-      }
-      if (effect.type === "closeChannel") this.#channels.delete(effect.channelId);
-      else if (effect.type === "reply") this.#calls.delete(effect.call);
-    }
+    const released = this.#held.release({ tick: this.#committedTick, write }, nowMs);
     const effects = isDiskless ? released.map(withoutAcknowledgement) : released;
     return [...messages, ...effects, ...this.adds.takeDiskRefusals(nowMs)];
   }
@@ -262,9 +244,8 @@ export class Primary {
     return isFit && this.#streams.length === 1 && this.isRedundant(nowMs) ? backup : undefined;
   }
 
-  /** The channels and calls to end if this pod loses the queue. Held effects are never released. */
-  get open(): { readonly channels: Iterable<number>; readonly calls: Iterable<number> } {
-    return { channels: this.#channels, calls: this.#calls };
+  get open(): HeldEffects<Outgoing>["open"] {
+    return this.#held.open;
   }
 
   #updateMemories(): void {

@@ -65,11 +65,11 @@ export interface OwnQueueService {
   /** The messages of the groups in `byMessage`, by their codes. */
   errorMessages(demand: string): Record<string, string>;
   /** The newest first. Refusals: INVALID_ARGUMENT for a cursor of another process. */
-  list(query: RowQuery): Result<RowPage>;
+  list(query: RowQuery): Promise<Result<RowPage>>;
   /** Refusals: UNKNOWN_TICKET, OUTCOME_DROPPED, and QUEUE_LOST if another pod may have the item. */
-  item(ticket: string): Result<ItemRow & { readonly attempts: readonly AttemptRow[] }>;
+  item(ticket: string): Promise<Result<ItemRow & { readonly attempts: readonly AttemptRow[] }>>;
   /** The item, with what the queue has of its request. The refusals are those of `item`. */
-  withPayloads(ticket: string): Result<ItemInfo>;
+  withPayloads(ticket: string): Promise<Result<ItemInfo>>;
   /** Ignores the tickets whose items may be at another pod. */
   change(action: ItemAction, tickets: readonly string[]): Promise<ItemChanges>;
 }

@@ -307,6 +307,34 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 2m
 
+  - name: SpillwayDatabaseAway fires after a minute, also if only one pod is affected
+    interval: 15s
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x60
+      - series: spillway_demand_database_up{namespace="shop",pod="web-0",demand="mails"}
+        values: 1x24
+      - series: spillway_demand_database_up{namespace="shop",pod="web-1",demand="mails"}
+        values: 1x3 0x20
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+        exp_samples:
+          - labels: >-
+              ALERTS{alertname="SpillwayDatabaseAway",alertstate="firing",severity="critical",
+              namespace="shop",demand="mails"}
+            value: 1
+  - name: SpillwayDatabaseAway is silent during a short failover of the database
+    interval: 15s
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x60
+      - series: spillway_demand_database_up{namespace="shop",pod="web-0",demand="mails"}
+        values: 1x3 0x2 1x10
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+
   - name: SpillwayItemsLost fires for the first loss of a Demand
     interval: 1m
     input_series:

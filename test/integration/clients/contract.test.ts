@@ -1,6 +1,7 @@
 /**
  * The contract suite: what every client promises, through real sidecars. The same tests run for
- * plain HTTP, the TypeScript SDK and the Python client. To add a client, write a driver.
+ * plain HTTP, the TypeScript SDK and the Python client, on the default queue and on one in
+ * PostgreSQL. To add a client, write a driver.
  */
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -10,6 +11,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Sidecars, startSidecars } from "../../bench/sidecars.ts";
 import { eventually } from "../../support/eventually.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
+import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
 import { hasPython, needsPython } from "../../support/python.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { socketCall } from "../../support/socket-client.ts";
@@ -23,10 +25,21 @@ const clients = [
   { name: "typescript", start: startSdkDriver, suite: describe },
   { name: "python", start: startPythonDriver, suite: skipUnless(hasPython(), needsPython) },
 ];
+const withPostgres = skipUnless(hasPostgres(), needsPostgres);
+const cases = clients.flatMap(({ name, start, suite }) => [
+  { name, start, suite, isInPostgres: false },
+  {
+    name: `${name}-postgres`,
+    start,
+    suite: hasPostgres() ? suite : withPostgres,
+    isInPostgres: true,
+  },
+]);
 const concurrency = 4;
 const hourMs = 3_600_000;
 const stateHome = mkdtempSync(join(tmpdir(), "spillway-clients-"));
 let sidecars: Sidecars | undefined;
+let postgres: PostgresServer | undefined;
 
 function named(manifest: typeof demandManifest, name: string, spec: Json): Json {
   return manifest((it) => {
@@ -36,20 +49,27 @@ function named(manifest: typeof demandManifest, name: string, spec: Json): Json 
 }
 
 beforeAll(async () => {
-  const manifests = clients.flatMap(({ name }) => [
-    named(demandManifest, name, { retry: { maxAttempts: 3, backoff: { initial: "50ms" } } }),
-    named(capabilityManifest, name, { concurrency }),
-    named(demandManifest, `${name}-unserved`, { queue: { maxItems: 1 } }),
-  ]);
+  postgres = hasPostgres() ? await PostgresServer.start() : undefined;
+  const retry = { maxAttempts: 3, backoff: { initial: "50ms" } };
+  const manifests = cases.flatMap(({ name, isInPostgres }) => {
+    const capability = named(capabilityManifest, name, { concurrency });
+    if (isInPostgres) {
+      const queue = { durability: "Postgres" };
+      return postgres ? [named(demandManifest, name, { retry, queue }), capability] : [];
+    }
+    const unserved = named(demandManifest, `${name}-unserved`, { queue: { maxItems: 1 } });
+    return [named(demandManifest, name, { retry }), capability, unserved];
+  });
   const env = { ...process.env, XDG_STATE_HOME: stateHome };
   sidecars = await startSidecars(
     (command, args) => spawn(command, args, { env, stdio: ["ignore", "ignore", "inherit"] }),
-    { programs: ["web", "worker"], manifests },
+    { programs: ["web", "worker"], manifests, postgresUri: postgres?.uriOf() },
   );
 });
 
 afterAll(async () => {
   await sidecars?.close();
+  await postgres?.remove();
   rmSync(stateHome, { recursive: true, force: true });
 });
 
@@ -60,7 +80,7 @@ async function read(path: string): Promise<Json> {
 const reasonOf = async (ticket: string): Promise<string | undefined> =>
   (await read(`/v1/items/${ticket}/explain`)).reasons[0]?.code;
 
-for (const { name, start, suite } of clients) {
+for (const { name, start, suite, isInPostgres } of cases) {
   suite(name, () => {
     const events: DriverEvent[] = [];
     let driver: Driver;
@@ -68,7 +88,8 @@ for (const { name, start, suite } of clients) {
     beforeAll(async () => {
       const [producerSocket = "", workerSocket = ""] = sidecars?.socketPaths ?? [];
       const report = (event: DriverEvent): void => void events.push(event);
-      driver = await start({ producerSocket, workerSocket, name, concurrency, report });
+      const sockets = { producerSocket, workerSocket };
+      driver = await start({ ...sockets, name, isInPostgres, concurrency, report });
     });
 
     afterAll(() => driver.close());
@@ -150,12 +171,28 @@ for (const { name, start, suite } of clients) {
       expect(started).toEqual([first, second, second, second, third]);
     });
 
-    test("a unique key replaces the request and the delay of a waiting item", async () => {
-      const ticket = await add({ result: "old" }, { uniqueKey: "report", delayMs: hourMs });
-      expect(await add({ result: "new" }, { uniqueKey: "report" })).toBe(ticket);
-      expect(await driver.outcome(ticket)).toEqual({ result: "new" });
-      expect(eventsOf("started", ticket)).toHaveLength(1);
-    });
+    if (isInPostgres) {
+      test("a unique key is refused", async () => {
+        const added = await driver.add(name, {}, { uniqueKey: "report" });
+        expect(added).toEqual({ refused: "INVALID_ARGUMENT" });
+      });
+    } else {
+      test("a unique key replaces the request and the delay of a waiting item", async () => {
+        const ticket = await add({ result: "old" }, { uniqueKey: "report", delayMs: hourMs });
+        expect(await add({ result: "new" }, { uniqueKey: "report" })).toBe(ticket);
+        expect(await driver.outcome(ticket)).toEqual({ result: "new" });
+        expect(eventsOf("started", ticket)).toHaveLength(1);
+      });
+
+      test("a full queue refuses an item, and accepts one when it has capacity again", async () => {
+        const demand = `${name}-unserved`;
+        const ticket = await add({}, {}, demand);
+        expect(await driver.add(demand, {}, {})).toEqual({ refused: "QUEUE_FULL" });
+        await driver.cancel(ticket);
+        await driver.outcome(ticket);
+        expect(await driver.add(demand, {}, {})).toHaveProperty("ticket");
+      });
+    }
 
     test("holdKey stops one fairness key and no other, and counts no attempt", async () => {
       const first = await add({ holdKeyMs: hourMs }, { fairnessKey: "held" });
@@ -211,15 +248,6 @@ for (const { name, start, suite } of clients) {
       await driver.cancel(ticket);
       expect(await driver.outcome(ticket)).toEqual({ system: "CANCELLED" });
       await seen("cancelled", ticket);
-    });
-
-    test("a full queue refuses an item, and accepts one when it has capacity again", async () => {
-      const demand = `${name}-unserved`;
-      const ticket = await add({}, {}, demand);
-      expect(await driver.add(demand, {}, {})).toEqual({ refused: "QUEUE_FULL" });
-      await driver.cancel(ticket);
-      await driver.outcome(ticket);
-      expect(await driver.add(demand, {}, {})).toHaveProperty("ticket");
     });
 
     test.each<[string, ItemOptions]>([

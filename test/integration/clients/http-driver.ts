@@ -7,16 +7,17 @@ import type { Driver, DriverSetup, ItemOptions, Task } from "./driver.ts";
 /** Starts a producer and a worker in this process. */
 export async function startHttpDriver(setup: DriverSetup): Promise<Driver> {
   const { producerSocket: socket, name, report } = setup;
-  const outcomes = `/v1/demands/${name}/outcomes?submitter=suite`;
+  const submitter = setup.isInPostgres ? undefined : "suite";
+  const outcomes = `/v1/demands/${name}/outcomes${submitter ? `?submitter=${submitter}` : ""}`;
   const stopListening = await listen(socket, outcomes, (_type, { ticket }) => {
     report({ type: "outcome", ticket });
   });
   const stopWorker = await startWorker(setup);
   return {
     async add(demand, task, options) {
-      const request = post(`/v1/demands/${demand}/items`, task, headersOf(options));
+      const request = post(`/v1/demands/${demand}/items`, task, headersOf(options, submitter));
       // Only the JSON of a batch has `runAt`.
-      const items = [{ request: task, options: { runAt: options.runAt, submitter: "suite" } }];
+      const items = [{ request: task, options: { runAt: options.runAt, submitter } }];
       const {
         ticket,
         problem,
@@ -84,10 +85,10 @@ async function startWorker(setup: DriverSetup): Promise<() => Promise<void>> {
   };
 }
 
-function headersOf(options: ItemOptions): Record<string, string> {
+function headersOf(options: ItemOptions, submitter?: string): Record<string, string> {
   const { delayMs, deadlineMs } = options;
   const headers = Object.entries({
-    "spillway-submitter": "suite",
+    "spillway-submitter": submitter,
     "idempotency-key": options.idempotencyKey,
     "spillway-ordering-key": options.orderingKey,
     "spillway-fairness-key": options.fairnessKey,

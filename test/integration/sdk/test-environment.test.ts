@@ -449,3 +449,27 @@ describe("sessions", () => {
     expect(await isSameAfter(61 * minuteMs)).toBe(false);
   });
 });
+
+describe("a Demand in PostgreSQL", () => {
+  const client = { query: () => expect.unreachable("the connection was used") };
+  const demands = { rows: { queue: { durability: "postgres" } }, plain: {} } as const;
+
+  test("records and runs an add in a transaction, without SQL", async () => {
+    await environment.reset({ demands });
+    const rows = demandOf("rows");
+    workerOf("rows", (request) => [request]);
+    const item = await rows.addInTransaction(client, "a", { priority: 7 });
+    expect(await environment.added(rows)).toMatchObject([
+      { request: "a", options: { priority: 7 } },
+    ]);
+    expect(await item.result()).toEqual(["a"]);
+  });
+
+  test("refuses a unique key, and is the only kind that takes adds in a transaction", async () => {
+    await environment.reset({ demands });
+    const unique = demandOf("rows").add("a", { uniqueKey: "u" });
+    await expect(unique).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+    const elsewhere = demandOf("plain").addInTransaction(client, "a");
+    await expect(elsewhere).rejects.toMatchObject({ code: "UNKNOWN_DEMAND" });
+  });
+});

@@ -12,6 +12,7 @@ import { libraryNodeVersion } from "../../../runtime/process/node-version.ts";
 import { releaseFiles } from "../../../tools/release/parts.ts";
 import { blocksUnder } from "../../chart/helm/page-commands.ts";
 import { followPage, installStep, runIn, type Terminal } from "../../support/page-reader.ts";
+import { PostgresServer } from "../../support/postgres-server.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 import { removeNodeFolder, StandaloneNodes } from "../../support/standalone-nodes.ts";
 import { makeUsersHome, usersTerminal } from "../../support/users-terminal.ts";
@@ -47,6 +48,27 @@ await sessions.close();`;
 const reliefProgram = `
 const { SessionPressureRelief } = require("spillway/relief");
 new SessionPressureRelief(process.argv[2]).run();`;
+
+/** What a user of Prisma has beside the program of docs/postgres.md. */
+const prismaFiles = {
+  "schema.prisma": `generator client {
+  provider = "prisma-client"
+  output = "generated"
+  importFileExtension = "ts"
+}
+datasource db {
+  provider = "postgresql"
+}`,
+  "prisma.ts": `import { PrismaPg } from "@prisma/adapter-pg";
+import { PrismaClient } from "./generated/client.ts";
+const adapter = new PrismaPg({ connectionString: process.env.DATABASE_URL });
+export const prisma = new PrismaClient({ adapter });`,
+};
+
+const djangoSettings = `import os, psycopg.conninfo
+url = psycopg.conninfo.conninfo_to_dict(os.environ["DATABASE_URL"])
+DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": url.pop("dbname")}}
+DATABASES["default"] |= {name.upper(): value for name, value in url.items()}`;
 
 skipUnless(isRoot(), "needs root, to become another user")("the files of a dry run", () => {
   const machine = mkdtempSync(join(tmpdir(), "sw-release-"));
@@ -96,6 +118,35 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
       await followPage(path, user);
     },
   );
+
+  test("let the user follow docs/postgres.md", { timeout }, async () => {
+    const server = await PostgresServer.start();
+    onTestFinished(() => server.remove());
+    const user = usersTerminal(home, { RELEASE: release, DATABASE_URL: server.uriOf() });
+    await runIn(user, installStep("docs/postgres.md"));
+    await followPage("docs/postgres.md", user, "In a cluster");
+
+    for (const [name, text] of Object.entries({ ...prismaFiles, "settings.py": djangoSettings })) {
+      writeFileSync(join(user.folder, name), text);
+    }
+    const prisma = ["prisma", "@prisma/client", "@prisma/adapter-pg"].map((it) => `${it}@7`);
+    const python = "Django==5.2.20 psycopg==3.3.11 SQLAlchemy==2.1.10";
+    const steps = [
+      `python3 -m venv .venv && pip install ${python} $RELEASE/${releaseFiles.wheel}`,
+      "python order.py && python sqlalchemy_order.py",
+      "DJANGO_SETTINGS_MODULE=settings python django_order.py",
+      'psql "$DATABASE_URL" -v ON_ERROR_STOP=1 -f order.sql',
+      // The engine for migrations is not in the registry, and `generate` does not run it.
+      `npm install --ignore-scripts ${prisma.join(" ")}`,
+      "PRISMA_SCHEMA_ENGINE_BINARY=/bin/true npx --no prisma generate && node prisma-order.ts",
+    ];
+    for (const step of steps) await runIn(user, step);
+    const { rows } = await server.poolOf().query(
+      `select left(convert_from(request, 'UTF8')::json ->> 'to', 3) as name
+        from spillway.items where state = 'ready' order by name`,
+    );
+    expect(rows.map(({ name }) => name)).toEqual(["cle", "dan", "eve", "fay", "gus"]);
+  });
 
   test("let the user build the image of docs/install.md", { timeout }, async () => {
     const user = terminal();

@@ -1,9 +1,4 @@
 /** A pod of the Demand: a `QueuePod`, its program, and what a host does with its effects. */
-import {
-  type ToDemand,
-  type ToProvider,
-  ToProviderSchema,
-} from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { Member, TermRequest } from "../../../sidecar/terms/queue-term.ts";
 import { removedRetentionMs } from "../../../sidecar/terms/term-authority.ts";
@@ -15,25 +10,11 @@ import {
   type QueuePodEffect,
   type QueuePodInput,
 } from "../../../sidecar/work/replication/index.ts";
-import { decodePodMessage, encodePodMessage } from "../../../sidecar/work/wire/pod-codec.ts";
-import { SimProcess } from "./partitioned-network.ts";
 import type { Call, Job } from "./checkers.ts";
-import {
-  carried,
-  contract,
-  demandName,
-  firstTimeNumber,
-  maxFillMessageMs,
-  periodMs,
-  type Dependencies,
-} from "./dependencies.ts";
+import { type ChannelEnd, ConnectedPod, skewedSchedule } from "./connected-pod.ts";
+import { contract, demandName, maxFillMessageMs, type Dependencies } from "./dependencies.ts";
 import type { SimDisk } from "./sim-disk.ts";
 import { Ticker } from "./ticker.ts";
-
-/** The worker's end of a channel. */
-export interface ChannelEnd extends SimProcess {
-  receive(channelId: number, message: ToProvider | undefined, sentAtMs: number): void;
-}
 
 /** What a pod does outside the Demand's own pods. */
 export interface PodListener {
@@ -43,26 +24,7 @@ export interface PodListener {
   canEnd(pod: SimPod): void;
 }
 
-/** A schedule on a wall clock that is wrong by up to 2 s. Its request names the due time. */
-function skewedSchedule({ world, random }: Dependencies) {
-  const skewMs = random.integer(-2_000, 2_000);
-  const timeOf = (epochMs: number): number => Math.floor(epochMs / periodMs);
-  const calendar = {
-    nowEpochMs: () => Math.max(0, world.nowMs + skewMs),
-    nextEpochMs: (_: unknown, afterEpochMs: number) => (timeOf(afterEpochMs) + 1) * periodMs,
-  };
-  const schedule = {
-    ...{ name: "report", cron: "*/10 * * * * *", timeZone: "UTC" },
-    get request(): Uint8Array {
-      const number = firstTimeNumber + timeOf(calendar.nowEpochMs());
-      return Uint8Array.of(number >> 8, number);
-    },
-  };
-  return { calendar, schedules: [schedule] };
-}
-
-export class SimPod extends SimProcess {
-  readonly self: Member;
+export class SimPod extends ConnectedPod {
   readonly engine: QueuePod;
   readonly isEligible: boolean;
   readonly isOfJob: boolean;
@@ -81,7 +43,6 @@ export class SimPod extends SimProcess {
   readonly #disk: SimDisk | undefined;
   readonly #ticker: Ticker<QueuePodInput, QueuePodEffect>;
   readonly #calls = new Map<number, Call>();
-  readonly #channels = new Map<number, { readonly worker: ChannelEnd; readonly id: number }>();
   readonly #options: DemandOptions;
   #lastNumber = 0;
   #hasDemand = true;
@@ -101,8 +62,7 @@ export class SimPod extends SimProcess {
       disk?: SimDisk | undefined;
     } = {},
   ) {
-    super(self.nodeId, dependencies.world);
-    this.self = self;
+    super(self, dependencies);
     this.#dependencies = dependencies;
     this.#listener = listener;
     this.isEligible = isEligible;
@@ -190,40 +150,8 @@ export class SimPod extends SimProcess {
     this.handle({ type: "add", call: this.#lastNumber, request, options });
   }
 
-  /** A message from a worker. Undefined closes the channel. */
-  receive(worker: ChannelEnd, id: number, message: ToDemand | undefined): void {
-    let [channelId] =
-      [...this.#channels].find(([, it]) => it.worker === worker && it.id === id) ?? [];
-    if (channelId === undefined) {
-      if (message?.kind.case !== "hello") return;
-      channelId = ++this.#lastNumber;
-      this.#channels.set(channelId, { worker, id });
-      this.handle({
-        type: "channelOpened",
-        channelId,
-        peer: { nodeId: worker.id, incarnation: 1 },
-      });
-    }
-    if (message === undefined) this.#loseChannel(channelId);
-    else this.handle({ type: "message", channelId, message });
-  }
-
-  connected(peer: SimProcess): void {
-    if (peer instanceof SimPod) this.handle({ type: "podConnected", nodeId: peer.id });
-  }
-
-  disconnected(peer: SimProcess): void {
-    if (peer instanceof SimPod) this.handle({ type: "podDisconnected", nodeId: peer.id });
-    for (const [id, { worker }] of this.#channels) if (worker === peer) this.#loseChannel(id);
-  }
-
-  #loseChannel(channelId: number): void {
-    this.#channels.delete(channelId);
-    this.handle({ type: "channelLost", channelId, clean: false });
-  }
-
   /** The records of a fill take time. Later changes are few, and take none. */
-  #transferMs(to: string, { kind }: PodMessage): number {
+  protected override transferMs(to: string, { kind }: PodMessage): number {
     if (kind.case !== "changes" || kind.value.records === undefined) return 0;
     const { index, base, records } = kind.value;
     if (index === 1 && base === undefined) this.#fills.set(to, records.stream);
@@ -233,31 +161,9 @@ export class SimPod extends SimProcess {
   }
 
   #perform(effect: QueuePodEffect): void {
-    const { network, promises } = this.#dependencies;
-    if (effect.type === "sendToPod") {
-      const { isEncoded } = this.#dependencies;
-      const message = isEncoded
-        ? decodePodMessage(encodePodMessage(effect.message))
-        : effect.message;
-      if (message === undefined) throw new Error("a pod has sent a message that others refuse");
-      const deliver = (pod: SimProcess): void => {
-        if (pod instanceof SimPod) pod.handle({ type: "podMessage", from: this.self, message });
-      };
-      network.send(this, effect.to, deliver, this.#transferMs(effect.to, message));
-    } else if (effect.type === "send" || effect.type === "closeChannel") {
-      const channel = this.#channels.get(effect.channelId);
-      if (channel === undefined) return;
-      const message =
-        effect.type === "send"
-          ? carried(this.#dependencies, ToProviderSchema, effect.message)
-          : undefined;
-      if (message === undefined) this.#channels.delete(effect.channelId);
-      const grants = message?.kind.case === "deliver" ? message.kind.value.items : [];
-      for (const { ticket } of grants) promises.grantSent(ticket, this.engine.term?.queueId);
-      const { nowMs } = this.world;
-      const { worker, id } = channel;
-      network.send(this, worker.id, () => worker.receive(id, message, nowMs));
-    } else if (effect.type === "reply") {
+    const { promises } = this.#dependencies;
+    this.carry(effect, this.engine.term?.queueId);
+    if (effect.type === "reply") {
       const call = this.#calls.get(effect.call);
       this.#calls.delete(effect.call);
       if (call !== undefined) promises.addEnded(call, effect.reply);
@@ -265,10 +171,6 @@ export class SimPod extends SimProcess {
         const { ticket } = effect.reply;
         this.world.after(1, () => this.run(() => this.handle({ type: "watchTicket", ticket })));
       }
-    } else if (effect.type === "outcome") {
-      promises.resultSent(effect.item.ticket, this.engine.term?.queueId);
-    } else if (effect.type === "addedItemEnded") {
-      promises.outcomeArrived(this, effect.ticket, effect.item);
     } else if (effect.type === "writeReplica") {
       this.#disk?.write(this, effect);
     } else if (effect.type === "requestTerm") {

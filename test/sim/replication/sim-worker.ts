@@ -15,7 +15,7 @@ import type {
 import { CapabilityPool } from "../../../sidecar/work/provider/capability-pool.ts";
 import { poolOptions } from "../../support/engine-options.ts";
 import { SimProcess } from "./partitioned-network.ts";
-import { type ChannelEnd, SimPod } from "./sim-pod.ts";
+import { type ChannelEnd, ConnectedPod } from "./connected-pod.ts";
 import {
   carried,
   contract,
@@ -85,7 +85,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
   }
 
   connected(peer: SimProcess): void {
-    if (peer instanceof SimPod) this.#ticker.handle({ type: "connectionUp", ...peer.self });
+    if (peer instanceof ConnectedPod) this.#ticker.handle({ type: "connectionUp", ...peer.self });
   }
 
   disconnected(peer: SimProcess): void {
@@ -117,7 +117,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     const nodeId = this.#channels.get(channelId);
     if (nodeId === undefined) return;
     this.#dependencies.network.send(this, nodeId, (pod) => {
-      if (pod instanceof SimPod) pod.receive(this, channelId, message);
+      if (pod instanceof ConnectedPod) pod.receive(this, channelId, message);
     });
   }
 

@@ -220,6 +220,28 @@ const attempts: readonly Situation[] = [
     },
   },
   {
+    name: "unplugged",
+    what: "A pod cannot use the database of its queue: it is down, or the address, a password, a certificate, a grant or the schema is wrong.",
+    says: {
+      condition: "Ready=False DatabaseAway",
+      status: ["DATABASE_AWAY", "The address of the database is missing"],
+      check: "has no database for the Demand",
+      alert: "SpillwayDatabaseAway",
+    },
+    next: "Do what the message says. Nothing is lost.",
+    reproducedBy: "pods",
+  },
+  {
+    name: "bloated",
+    what: "The database needs a second or more to find new rows, so items start late.",
+    says: { status: ["DATABASE_SLOW", "stops vacuum"] },
+    next: "End the long transaction that the message mentions, or give the database more CPU.",
+    reproducedBy: {
+      file: "test/integration/postgres/set-up.test.ts",
+      test: "status says when the search for new rows is slow, and names an old transaction",
+    },
+  },
+  {
     name: "walled",
     what: "Sidecars cannot connect to the pod that has the queue, although it runs.",
     says: {

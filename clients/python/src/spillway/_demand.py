@@ -24,8 +24,9 @@ from spillway._errors import (
 )
 from spillway._forks import forked_error, is_loading_in_uwsgi, this_process
 from spillway._producer import Entry, Lookup, Producer, closed_error
+from spillway._sql import STATEMENT, Connection, parameters_of, raising_refusals, ticket_of
 from spillway._stream import MAX_COMMAND_BYTES, check_connection, socket_path
-from spillway._tracing import span
+from spillway._tracing import Span, span
 from spillway.app.v1 import work_pb2 as pb
 
 
@@ -127,12 +128,19 @@ class _Ticket(Generic[Result]):
     def __init__(
         self,
         demand: "_Demand[Any, Result]",
-        producer: Producer,
+        producer: Producer | None,
         id: str,
         entry: Entry | None = None,
     ) -> None:
-        self._demand, self._producer, self._id = demand, producer, id
+        self._demand, self._own_producer, self._id = demand, producer, id
         self._entry = entry if entry and entry.is_watched else None
+
+    @property
+    def _producer(self) -> Producer:
+        """An item that was added in a transaction has needed no sidecar so far."""
+        if self._own_producer is None:
+            self._own_producer = self._demand._producer()
+        return self._own_producer
 
     @property
     def id(self) -> str:
@@ -150,7 +158,7 @@ class _Ticket(Generic[Result]):
             if self._demand._opening.name:
                 advice = "Only one process can use a producer_name. Use the ticket there."
                 raise forked_error("The ticket", advice)
-            self._producer = self._demand._producer()
+            self._own_producer = None
         self._entry = entry = self._producer.watch(self.id, self._entry)
         return entry
 
@@ -401,6 +409,19 @@ class _Demand(Generic[Request, Result]):
             traced.ticket = entry.ticket
 
     @contextmanager
+    def _adding_row(
+        self, connection: Connection, request: Request, options: AddOptions
+    ) -> Iterator[tuple[list[Any], Span]]:
+        """The block runs the statement with these parameters, unless the span has a ticket."""
+        with span("send", self.name, _pop_traceparent(options)) as traced, raising_refusals():
+            entry = self._entry(request, options, traced.traceparent)
+            parameters = parameters_of(connection, self.name, request, cast(pb.Add, entry.add))
+            if _Demand._stand_in is not None:
+                self._producer().add(entry)
+                traced.ticket = entry.ticket
+            yield parameters, traced
+
+    @contextmanager
     def _adding_many(
         self,
         requests: object,
@@ -506,6 +527,31 @@ class Demand(_Demand[Request, Result]):
             producer.wait(entry, entry.is_answered, None)
         return Ticket(self, producer, entry.ticket, entry)
 
+    def add_in_transaction(
+        self, connection: Connection, request: Request, **options: Unpack[AddOptions]
+    ) -> Ticket[Result]:
+        """Adds an item as a part of the program's own transaction.
+
+        It runs if that commits, and never if that rolls back. The Demand must have `durability:
+        Postgres`, on the same database. The call needs no sidecar. The ticket is unknown until the
+        commit, and `on_outcome` does not get the outcome.
+
+        Args:
+            connection: One of psycopg 3, or `django.db.connection`.
+            request: As for `add`.
+            **options: Those of `add`, except for `unique_key`.
+
+        Raises:
+            SpillwayError: For example `UNKNOWN_DEMAND` or `IDEMPOTENCY_CONFLICT`. Roll back then.
+                The other errors of the driver are raised as they are.
+        """
+        with self._adding_row(connection, request, options) as (parameters, traced):
+            if traced.ticket is None:
+                with connection.cursor() as cursor:
+                    cursor.execute(STATEMENT, parameters)
+                    traced.ticket = ticket_of(cursor.fetchone())
+        return Ticket(self, None, traced.ticket)
+
     def add_and_wait(
         self, request: Request, *, timeout: float | None = None, **options: Unpack[AddOptions]
     ) -> Result:
@@ -605,6 +651,17 @@ class AsyncDemand(_Demand[Request, Result]):
         with self._adding(request, options) as (producer, entry):
             await producer.wait_async(entry, entry.is_answered)
         return AsyncTicket(self, producer, entry.ticket, entry)
+
+    async def add_in_transaction(
+        self, connection: Connection, request: Request, **options: Unpack[AddOptions]
+    ) -> AsyncTicket[Result]:
+        """Adds an item like `Demand.add_in_transaction`, on an `AsyncConnection` of psycopg 3."""
+        with self._adding_row(connection, request, options) as (parameters, traced):
+            if traced.ticket is None:
+                async with connection.cursor() as cursor:
+                    await cursor.execute(STATEMENT, parameters)
+                    traced.ticket = ticket_of(await cursor.fetchone())
+        return AsyncTicket(self, None, traced.ticket)
 
     async def add_and_wait(self, request: Request, **options: Unpack[AddOptions]) -> Result:
         """Adds an item and returns its result. Limit the call with `asyncio.timeout`."""

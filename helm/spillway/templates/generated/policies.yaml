@@ -657,7 +657,7 @@ spec:
     - name: unknownLabels
       expression: "(size(variables.labels) > 500 ? [] : variables.labels.filter(k, k.startsWith('spillway.dev/') && !(k in ['spillway.dev/inject', 'spillway.dev/injected'])))"
     - name: unknownAnnotations
-      expression: "(size(variables.annotations) > 500 ? [] : variables.annotations.filter(k, k.startsWith('spillway.dev/') && !(k in ['spillway.dev/shm-size', 'spillway.dev/http-port', 'spillway.dev/log-level', 'spillway.dev/memory-limit', 'spillway.dev/cpu-request', 'spillway.dev/state-volume'])))"
+      expression: "(size(variables.annotations) > 500 ? [] : variables.annotations.filter(k, k.startsWith('spillway.dev/') && !(k in ['spillway.dev/shm-size', 'spillway.dev/http-port', 'spillway.dev/log-level', 'spillway.dev/memory-limit', 'spillway.dev/cpu-request', 'spillway.dev/state-volume', 'spillway.dev/postgres-secret'])))"
     - name: badInject
       expression: "variables.labels[?'spillway.dev/inject'].hasValue() && !(variables.labels[?'spillway.dev/inject'].orValue('').matches(r'^(true|false)$')) ? [variables.labels[?'spillway.dev/inject'].orValue('')] : []"
     - name: badInjected
@@ -674,6 +674,8 @@ spec:
       expression: "variables.annotations[?'spillway.dev/cpu-request'].hasValue() && !(variables.annotations[?'spillway.dev/cpu-request'].orValue('').matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$')) ? [variables.annotations[?'spillway.dev/cpu-request'].orValue('')] : []"
     - name: badStateVolume
       expression: "variables.annotations[?'spillway.dev/state-volume'].hasValue() && !(variables.annotations[?'spillway.dev/state-volume'].orValue('').matches(r'^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$')) ? [variables.annotations[?'spillway.dev/state-volume'].orValue('')] : []"
+    - name: badPostgresSecret
+      expression: "variables.annotations[?'spillway.dev/postgres-secret'].hasValue() && !(variables.annotations[?'spillway.dev/postgres-secret'].orValue('').matches(r'^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$')) ? [variables.annotations[?'spillway.dev/postgres-secret'].orValue('')] : []"
     - name: tooLong
       expression: "size(variables.spec.containers) <= 2000 && size(variables.spec.?initContainers.orValue([])) <= 2000 && size(variables.spec.?volumes.orValue([])) <= 2000 && variables.spec.containers.all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) && variables.spec.?initContainers.orValue([]).all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) ? [] : ['list']"
     - name: tooManyContainers
@@ -685,7 +687,7 @@ spec:
     - name: httpPortTaken
       expression: "variables.annotations[?'spillway.dev/http-port'].hasValue() && (!(size(variables.tooLong) > 0) && (variables.spec.containers.exists(c, c.?ports.orValue([]).exists(p, string(p.containerPort) == variables.annotations[?'spillway.dev/http-port'].orValue('') && p.?protocol.orValue('TCP') == 'TCP')) || variables.spec.?initContainers.orValue([]).exists(c, !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([])) && c.?ports.orValue([]).exists(p, string(p.containerPort) == variables.annotations[?'spillway.dev/http-port'].orValue('') && p.?protocol.orValue('TCP') == 'TCP')))) ? [variables.annotations[?'spillway.dev/http-port'].orValue('')] : []"
     - name: strangeVolumes
-      expression: "size(variables.tooLong) > 0 ? [] : variables.spec.?volumes.orValue([]).filter(v, (v.name == 'spillway-shm' && v.?emptyDir.?medium.orValue('') != 'Memory') || (v.name == 'spillway-run' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-state' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-token' && !v.?projected.hasValue())).map(v, v.name)"
+      expression: "size(variables.tooLong) > 0 ? [] : variables.spec.?volumes.orValue([]).filter(v, (v.name == 'spillway-shm' && v.?emptyDir.?medium.orValue('') != 'Memory') || (v.name == 'spillway-run' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-state' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-token' && !v.?projected.hasValue()) || (v.name == 'spillway-postgres' && !v.?secret.hasValue())).map(v, v.name)"
     - name: strangeSidecars
       expression: "size(variables.tooLong) > 0 ? [] : (variables.spec.containers.filter(c, c.name == 'spillway-sidecar' && !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([]))).map(c, c.name) + variables.spec.?initContainers.orValue([]).filter(c, c.name == 'spillway-sidecar' && !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([]))).map(c, c.name))"
   validations:
@@ -694,8 +696,8 @@ spec:
       messageExpression: "'label ' + [variables.unknownLabels[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + ' is not known (allowed: spillway.dev/inject, spillway.dev/injected). Remove it, or write one of the known labels.'"
       reason: Forbidden
     - expression: variables.isSame || size(variables.unknownAnnotations) == 0
-      message: "annotation … is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume). Remove it, or write one of the known annotations."
-      messageExpression: "'annotation ' + [variables.unknownAnnotations[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + ' is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume). Remove it, or write one of the known annotations.'"
+      message: "annotation … is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume, spillway.dev/postgres-secret). Remove it, or write one of the known annotations."
+      messageExpression: "'annotation ' + [variables.unknownAnnotations[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + ' is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume, spillway.dev/postgres-secret). Remove it, or write one of the known annotations.'"
       reason: Forbidden
     - expression: variables.isSame || size(variables.badInject) == 0
       message: 'label spillway.dev/inject is malformed: "…". Write true or false.'
@@ -728,6 +730,10 @@ spec:
     - expression: variables.isSame || size(variables.badStateVolume) == 0
       message: 'annotation spillway.dev/state-volume is malformed: "…". Write the name of a volume.'
       messageExpression: "'annotation spillway.dev/state-volume is malformed: \"' + [variables.badStateVolume[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + '\". Write the name of a volume.'"
+      reason: Forbidden
+    - expression: variables.isSame || size(variables.badPostgresSecret) == 0
+      message: 'annotation spillway.dev/postgres-secret is malformed: "…". Write the name of a Secret.'
+      messageExpression: "'annotation spillway.dev/postgres-secret is malformed: \"' + [variables.badPostgresSecret[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + '\". Write the name of a Secret.'"
       reason: Forbidden
     - expression: variables.isSame || variables.getsNone || size(variables.tooLong) == 0
       message: 'the pod has a … that is too long to check (allowed: at most 2000 containers, volumes, or ports, variables and mounts of a container). Shorten it, or label the pod spillway.dev/inject: "false".'
@@ -853,7 +859,7 @@ spec:
     - name: unknownLabels
       expression: "(size(variables.labels) > 500 ? [] : variables.labels.filter(k, k.startsWith('spillway.dev/') && !(k in ['spillway.dev/inject', 'spillway.dev/injected'])))"
     - name: unknownAnnotations
-      expression: "(size(variables.annotations) > 500 ? [] : variables.annotations.filter(k, k.startsWith('spillway.dev/') && !(k in ['spillway.dev/shm-size', 'spillway.dev/http-port', 'spillway.dev/log-level', 'spillway.dev/memory-limit', 'spillway.dev/cpu-request', 'spillway.dev/state-volume'])))"
+      expression: "(size(variables.annotations) > 500 ? [] : variables.annotations.filter(k, k.startsWith('spillway.dev/') && !(k in ['spillway.dev/shm-size', 'spillway.dev/http-port', 'spillway.dev/log-level', 'spillway.dev/memory-limit', 'spillway.dev/cpu-request', 'spillway.dev/state-volume', 'spillway.dev/postgres-secret'])))"
     - name: badInject
       expression: "variables.labels[?'spillway.dev/inject'].hasValue() && !(variables.labels[?'spillway.dev/inject'].orValue('').matches(r'^(true|false)$')) ? [variables.labels[?'spillway.dev/inject'].orValue('')] : []"
     - name: badInjected
@@ -870,6 +876,8 @@ spec:
       expression: "variables.annotations[?'spillway.dev/cpu-request'].hasValue() && !(variables.annotations[?'spillway.dev/cpu-request'].orValue('').matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$')) ? [variables.annotations[?'spillway.dev/cpu-request'].orValue('')] : []"
     - name: badStateVolume
       expression: "variables.annotations[?'spillway.dev/state-volume'].hasValue() && !(variables.annotations[?'spillway.dev/state-volume'].orValue('').matches(r'^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$')) ? [variables.annotations[?'spillway.dev/state-volume'].orValue('')] : []"
+    - name: badPostgresSecret
+      expression: "variables.annotations[?'spillway.dev/postgres-secret'].hasValue() && !(variables.annotations[?'spillway.dev/postgres-secret'].orValue('').matches(r'^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$')) ? [variables.annotations[?'spillway.dev/postgres-secret'].orValue('')] : []"
     - name: tooLong
       expression: "size(variables.spec.containers) <= 2000 && size(variables.spec.?initContainers.orValue([])) <= 2000 && size(variables.spec.?volumes.orValue([])) <= 2000 && variables.spec.containers.all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) && variables.spec.?initContainers.orValue([]).all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) ? [] : ['list']"
     - name: tooManyContainers
@@ -881,7 +889,7 @@ spec:
     - name: httpPortTaken
       expression: "variables.annotations[?'spillway.dev/http-port'].hasValue() && (!(size(variables.tooLong) > 0) && (variables.spec.containers.exists(c, c.?ports.orValue([]).exists(p, string(p.containerPort) == variables.annotations[?'spillway.dev/http-port'].orValue('') && p.?protocol.orValue('TCP') == 'TCP')) || variables.spec.?initContainers.orValue([]).exists(c, !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([])) && c.?ports.orValue([]).exists(p, string(p.containerPort) == variables.annotations[?'spillway.dev/http-port'].orValue('') && p.?protocol.orValue('TCP') == 'TCP')))) ? [variables.annotations[?'spillway.dev/http-port'].orValue('')] : []"
     - name: strangeVolumes
-      expression: "size(variables.tooLong) > 0 ? [] : variables.spec.?volumes.orValue([]).filter(v, (v.name == 'spillway-shm' && v.?emptyDir.?medium.orValue('') != 'Memory') || (v.name == 'spillway-run' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-state' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-token' && !v.?projected.hasValue())).map(v, v.name)"
+      expression: "size(variables.tooLong) > 0 ? [] : variables.spec.?volumes.orValue([]).filter(v, (v.name == 'spillway-shm' && v.?emptyDir.?medium.orValue('') != 'Memory') || (v.name == 'spillway-run' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-state' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-token' && !v.?projected.hasValue()) || (v.name == 'spillway-postgres' && !v.?secret.hasValue())).map(v, v.name)"
     - name: strangeSidecars
       expression: "size(variables.tooLong) > 0 ? [] : (variables.spec.containers.filter(c, c.name == 'spillway-sidecar' && !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([]))).map(c, c.name) + variables.spec.?initContainers.orValue([]).filter(c, c.name == 'spillway-sidecar' && !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([]))).map(c, c.name))"
     - name: misplaced
@@ -892,8 +900,8 @@ spec:
       messageExpression: "'label ' + [variables.unknownLabels[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + ' is not known (allowed: spillway.dev/inject, spillway.dev/injected). Remove it, or write one of the known labels.'"
       reason: Forbidden
     - expression: variables.isSame || size(variables.unknownAnnotations) == 0
-      message: "annotation … is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume). Remove it, or write one of the known annotations."
-      messageExpression: "'annotation ' + [variables.unknownAnnotations[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + ' is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume). Remove it, or write one of the known annotations.'"
+      message: "annotation … is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume, spillway.dev/postgres-secret). Remove it, or write one of the known annotations."
+      messageExpression: "'annotation ' + [variables.unknownAnnotations[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + ' is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume, spillway.dev/postgres-secret). Remove it, or write one of the known annotations.'"
       reason: Forbidden
     - expression: variables.isSame || size(variables.badInject) == 0
       message: 'label spillway.dev/inject is malformed: "…". Write true or false.'
@@ -926,6 +934,10 @@ spec:
     - expression: variables.isSame || size(variables.badStateVolume) == 0
       message: 'annotation spillway.dev/state-volume is malformed: "…". Write the name of a volume.'
       messageExpression: "'annotation spillway.dev/state-volume is malformed: \"' + [variables.badStateVolume[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + '\". Write the name of a volume.'"
+      reason: Forbidden
+    - expression: variables.isSame || size(variables.badPostgresSecret) == 0
+      message: 'annotation spillway.dev/postgres-secret is malformed: "…". Write the name of a Secret.'
+      messageExpression: "'annotation spillway.dev/postgres-secret is malformed: \"' + [variables.badPostgresSecret[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + '\". Write the name of a Secret.'"
       reason: Forbidden
     - expression: variables.isSame || variables.getsNone || size(variables.tooLong) == 0
       message: 'the pod has a … that is too long to check (allowed: at most 2000 containers, volumes, or ports, variables and mounts of a container). Shorten it, or label the pod spillway.dev/inject: "false".'
@@ -1019,7 +1031,7 @@ spec:
     - name: unknownLabels
       expression: "(size(variables.labels) > 500 ? [] : variables.labels.filter(k, k.startsWith('spillway.dev/') && !(k in ['spillway.dev/inject', 'spillway.dev/injected'])))"
     - name: unknownAnnotations
-      expression: "(size(variables.annotations) > 500 ? [] : variables.annotations.filter(k, k.startsWith('spillway.dev/') && !(k in ['spillway.dev/shm-size', 'spillway.dev/http-port', 'spillway.dev/log-level', 'spillway.dev/memory-limit', 'spillway.dev/cpu-request', 'spillway.dev/state-volume'])))"
+      expression: "(size(variables.annotations) > 500 ? [] : variables.annotations.filter(k, k.startsWith('spillway.dev/') && !(k in ['spillway.dev/shm-size', 'spillway.dev/http-port', 'spillway.dev/log-level', 'spillway.dev/memory-limit', 'spillway.dev/cpu-request', 'spillway.dev/state-volume', 'spillway.dev/postgres-secret'])))"
     - name: badInject
       expression: "variables.labels[?'spillway.dev/inject'].hasValue() && !(variables.labels[?'spillway.dev/inject'].orValue('').matches(r'^(true|false)$')) ? [variables.labels[?'spillway.dev/inject'].orValue('')] : []"
     - name: badInjected
@@ -1036,6 +1048,8 @@ spec:
       expression: "variables.annotations[?'spillway.dev/cpu-request'].hasValue() && !(variables.annotations[?'spillway.dev/cpu-request'].orValue('').matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$')) ? [variables.annotations[?'spillway.dev/cpu-request'].orValue('')] : []"
     - name: badStateVolume
       expression: "variables.annotations[?'spillway.dev/state-volume'].hasValue() && !(variables.annotations[?'spillway.dev/state-volume'].orValue('').matches(r'^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$')) ? [variables.annotations[?'spillway.dev/state-volume'].orValue('')] : []"
+    - name: badPostgresSecret
+      expression: "variables.annotations[?'spillway.dev/postgres-secret'].hasValue() && !(variables.annotations[?'spillway.dev/postgres-secret'].orValue('').matches(r'^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$')) ? [variables.annotations[?'spillway.dev/postgres-secret'].orValue('')] : []"
     - name: tooLong
       expression: "size(variables.spec.containers) <= 2000 && size(variables.spec.?initContainers.orValue([])) <= 2000 && size(variables.spec.?volumes.orValue([])) <= 2000 && variables.spec.containers.all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) && variables.spec.?initContainers.orValue([]).all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) ? [] : ['list']"
     - name: tooManyContainers
@@ -1047,7 +1061,7 @@ spec:
     - name: httpPortTaken
       expression: "variables.annotations[?'spillway.dev/http-port'].hasValue() && (!(size(variables.tooLong) > 0) && (variables.spec.containers.exists(c, c.?ports.orValue([]).exists(p, string(p.containerPort) == variables.annotations[?'spillway.dev/http-port'].orValue('') && p.?protocol.orValue('TCP') == 'TCP')) || variables.spec.?initContainers.orValue([]).exists(c, !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([])) && c.?ports.orValue([]).exists(p, string(p.containerPort) == variables.annotations[?'spillway.dev/http-port'].orValue('') && p.?protocol.orValue('TCP') == 'TCP')))) ? [variables.annotations[?'spillway.dev/http-port'].orValue('')] : []"
     - name: strangeVolumes
-      expression: "size(variables.tooLong) > 0 ? [] : variables.spec.?volumes.orValue([]).filter(v, (v.name == 'spillway-shm' && v.?emptyDir.?medium.orValue('') != 'Memory') || (v.name == 'spillway-run' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-state' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-token' && !v.?projected.hasValue())).map(v, v.name)"
+      expression: "size(variables.tooLong) > 0 ? [] : variables.spec.?volumes.orValue([]).filter(v, (v.name == 'spillway-shm' && v.?emptyDir.?medium.orValue('') != 'Memory') || (v.name == 'spillway-run' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-state' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-token' && !v.?projected.hasValue()) || (v.name == 'spillway-postgres' && !v.?secret.hasValue())).map(v, v.name)"
     - name: strangeSidecars
       expression: "size(variables.tooLong) > 0 ? [] : (variables.spec.containers.filter(c, c.name == 'spillway-sidecar' && !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([]))).map(c, c.name) + variables.spec.?initContainers.orValue([]).filter(c, c.name == 'spillway-sidecar' && !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([]))).map(c, c.name))"
     - name: misplaced
@@ -1058,8 +1072,8 @@ spec:
       messageExpression: "'label ' + [variables.unknownLabels[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + ' is not known (allowed: spillway.dev/inject, spillway.dev/injected). Remove it, or write one of the known labels.'"
       reason: Forbidden
     - expression: variables.isSame || size(variables.unknownAnnotations) == 0
-      message: "annotation … is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume). Remove it, or write one of the known annotations."
-      messageExpression: "'annotation ' + [variables.unknownAnnotations[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + ' is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume). Remove it, or write one of the known annotations.'"
+      message: "annotation … is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume, spillway.dev/postgres-secret). Remove it, or write one of the known annotations."
+      messageExpression: "'annotation ' + [variables.unknownAnnotations[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + ' is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume, spillway.dev/postgres-secret). Remove it, or write one of the known annotations.'"
       reason: Forbidden
     - expression: variables.isSame || size(variables.badInject) == 0
       message: 'label spillway.dev/inject is malformed: "…". Write true or false.'
@@ -1092,6 +1106,10 @@ spec:
     - expression: variables.isSame || size(variables.badStateVolume) == 0
       message: 'annotation spillway.dev/state-volume is malformed: "…". Write the name of a volume.'
       messageExpression: "'annotation spillway.dev/state-volume is malformed: \"' + [variables.badStateVolume[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + '\". Write the name of a volume.'"
+      reason: Forbidden
+    - expression: variables.isSame || size(variables.badPostgresSecret) == 0
+      message: 'annotation spillway.dev/postgres-secret is malformed: "…". Write the name of a Secret.'
+      messageExpression: "'annotation spillway.dev/postgres-secret is malformed: \"' + [variables.badPostgresSecret[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + '\". Write the name of a Secret.'"
       reason: Forbidden
     - expression: variables.isSame || variables.getsNone || size(variables.tooLong) == 0
       message: 'the pod has a … that is too long to check (allowed: at most 2000 containers, volumes, or ports, variables and mounts of a container). Shorten it, or label the pod spillway.dev/inject: "false".'
@@ -1180,7 +1198,7 @@ spec:
     - name: unknownLabels
       expression: "(size(variables.labels) > 500 ? [] : variables.labels.filter(k, k.startsWith('spillway.dev/') && !(k in ['spillway.dev/inject', 'spillway.dev/injected', 'spillway.dev/relief', 'spillway.dev/relay', 'spillway.dev/queue'])))"
     - name: unknownAnnotations
-      expression: "(size(variables.annotations) > 500 ? [] : variables.annotations.filter(k, k.startsWith('spillway.dev/') && !(k in ['spillway.dev/shm-size', 'spillway.dev/http-port', 'spillway.dev/log-level', 'spillway.dev/memory-limit', 'spillway.dev/cpu-request', 'spillway.dev/state-volume'])))"
+      expression: "(size(variables.annotations) > 500 ? [] : variables.annotations.filter(k, k.startsWith('spillway.dev/') && !(k in ['spillway.dev/shm-size', 'spillway.dev/http-port', 'spillway.dev/log-level', 'spillway.dev/memory-limit', 'spillway.dev/cpu-request', 'spillway.dev/state-volume', 'spillway.dev/postgres-secret'])))"
     - name: badInject
       expression: "variables.labels[?'spillway.dev/inject'].hasValue() && !(variables.labels[?'spillway.dev/inject'].orValue('').matches(r'^(true|false)$')) ? [variables.labels[?'spillway.dev/inject'].orValue('')] : []"
     - name: badInjected
@@ -1197,14 +1215,16 @@ spec:
       expression: "variables.annotations[?'spillway.dev/cpu-request'].hasValue() && !(variables.annotations[?'spillway.dev/cpu-request'].orValue('').matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$')) ? [variables.annotations[?'spillway.dev/cpu-request'].orValue('')] : []"
     - name: badStateVolume
       expression: "variables.annotations[?'spillway.dev/state-volume'].hasValue() && !(variables.annotations[?'spillway.dev/state-volume'].orValue('').matches(r'^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$')) ? [variables.annotations[?'spillway.dev/state-volume'].orValue('')] : []"
+    - name: badPostgresSecret
+      expression: "variables.annotations[?'spillway.dev/postgres-secret'].hasValue() && !(variables.annotations[?'spillway.dev/postgres-secret'].orValue('').matches(r'^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$')) ? [variables.annotations[?'spillway.dev/postgres-secret'].orValue('')] : []"
   validations:
     - expression: size(variables.unknownLabels) == 0
       message: "label … is not known (allowed: spillway.dev/inject, spillway.dev/injected, spillway.dev/relief, spillway.dev/relay, spillway.dev/queue). Remove it, or write one of the known labels."
       messageExpression: "'label ' + [variables.unknownLabels[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + ' is not known (allowed: spillway.dev/inject, spillway.dev/injected, spillway.dev/relief, spillway.dev/relay, spillway.dev/queue). Remove it, or write one of the known labels.'"
       reason: Forbidden
     - expression: size(variables.unknownAnnotations) == 0
-      message: "annotation … is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume). Remove it, or write one of the known annotations."
-      messageExpression: "'annotation ' + [variables.unknownAnnotations[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + ' is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume). Remove it, or write one of the known annotations.'"
+      message: "annotation … is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume, spillway.dev/postgres-secret). Remove it, or write one of the known annotations."
+      messageExpression: "'annotation ' + [variables.unknownAnnotations[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + ' is not known (allowed: spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume, spillway.dev/postgres-secret). Remove it, or write one of the known annotations.'"
       reason: Forbidden
     - expression: size(variables.badInject) == 0
       message: 'label spillway.dev/inject is malformed: "…". Write true or false.'
@@ -1237,6 +1257,10 @@ spec:
     - expression: size(variables.badStateVolume) == 0
       message: 'annotation spillway.dev/state-volume is malformed: "…". Write the name of a volume.'
       messageExpression: "'annotation spillway.dev/state-volume is malformed: \"' + [variables.badStateVolume[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + '\". Write the name of a volume.'"
+      reason: Forbidden
+    - expression: size(variables.badPostgresSecret) == 0
+      message: 'annotation spillway.dev/postgres-secret is malformed: "…". Write the name of a Secret.'
+      messageExpression: "'annotation spillway.dev/postgres-secret is malformed: \"' + [variables.badPostgresSecret[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + '\". Write the name of a Secret.'"
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

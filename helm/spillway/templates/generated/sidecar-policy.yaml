@@ -62,6 +62,8 @@ spec:
       expression: "variables.annotations[?'spillway.dev/cpu-request'].hasValue() && !(variables.annotations[?'spillway.dev/cpu-request'].orValue('').matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$')) ? [variables.annotations[?'spillway.dev/cpu-request'].orValue('')] : []"
     - name: badStateVolume
       expression: "variables.annotations[?'spillway.dev/state-volume'].hasValue() && !(variables.annotations[?'spillway.dev/state-volume'].orValue('').matches(r'^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$')) ? [variables.annotations[?'spillway.dev/state-volume'].orValue('')] : []"
+    - name: badPostgresSecret
+      expression: "variables.annotations[?'spillway.dev/postgres-secret'].hasValue() && !(variables.annotations[?'spillway.dev/postgres-secret'].orValue('').matches(r'^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$')) ? [variables.annotations[?'spillway.dev/postgres-secret'].orValue('')] : []"
     - name: tooLong
       expression: "size(variables.spec.containers) <= 2000 && size(variables.spec.?initContainers.orValue([])) <= 2000 && size(variables.spec.?volumes.orValue([])) <= 2000 && variables.spec.containers.all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) && variables.spec.?initContainers.orValue([]).all(c, size(c.?ports.orValue([])) <= 2000 && size(c.?env.orValue([])) <= 2000 && size(c.?volumeMounts.orValue([])) <= 2000) ? [] : ['list']"
     - name: tooManyContainers
@@ -73,7 +75,7 @@ spec:
     - name: httpPortTaken
       expression: "variables.annotations[?'spillway.dev/http-port'].hasValue() && (!(size(variables.tooLong) > 0) && (variables.spec.containers.exists(c, c.?ports.orValue([]).exists(p, string(p.containerPort) == variables.annotations[?'spillway.dev/http-port'].orValue('') && p.?protocol.orValue('TCP') == 'TCP')) || variables.spec.?initContainers.orValue([]).exists(c, !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([])) && c.?ports.orValue([]).exists(p, string(p.containerPort) == variables.annotations[?'spillway.dev/http-port'].orValue('') && p.?protocol.orValue('TCP') == 'TCP')))) ? [variables.annotations[?'spillway.dev/http-port'].orValue('')] : []"
     - name: strangeVolumes
-      expression: "size(variables.tooLong) > 0 ? [] : variables.spec.?volumes.orValue([]).filter(v, (v.name == 'spillway-shm' && v.?emptyDir.?medium.orValue('') != 'Memory') || (v.name == 'spillway-run' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-state' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-token' && !v.?projected.hasValue())).map(v, v.name)"
+      expression: "size(variables.tooLong) > 0 ? [] : variables.spec.?volumes.orValue([]).filter(v, (v.name == 'spillway-shm' && v.?emptyDir.?medium.orValue('') != 'Memory') || (v.name == 'spillway-run' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-state' && !v.?emptyDir.hasValue()) || (v.name == 'spillway-token' && !v.?projected.hasValue()) || (v.name == 'spillway-postgres' && !v.?secret.hasValue())).map(v, v.name)"
     - name: strangeSidecars
       expression: "size(variables.tooLong) > 0 ? [] : (variables.spec.containers.filter(c, c.name == 'spillway-sidecar' && !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([]))).map(c, c.name) + variables.spec.?initContainers.orValue([]).filter(c, c.name == 'spillway-sidecar' && !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([]))).map(c, c.name))"
     - name: badSettings
@@ -100,7 +102,7 @@ spec:
     - name: applicationPortTaken
       expression: "[params.?data[?'peerPort'].orValue(''), params.?data[?'adminPort'].orValue(''), params.?data[?'opsPort'].orValue('')].filter(o, (!(size(variables.tooLong) > 0) && (variables.spec.containers.exists(c, c.?ports.orValue([]).exists(p, string(p.containerPort) == o && p.?protocol.orValue('TCP') == 'TCP')) || variables.spec.?initContainers.orValue([]).exists(c, !(c.name == 'spillway-sidecar' && c.?restartPolicy.orValue('') == 'Always' && '--token-file=/var/run/secrets/spillway.dev/token' in c.?args.orValue([])) && c.?ports.orValue([]).exists(p, string(p.containerPort) == o && p.?protocol.orValue('TCP') == 'TCP')))))"
     - name: isRefused
-      expression: size(variables.badInject) > 0 || size(variables.badInjected) > 0 || size(variables.badShmSize) > 0 || size(variables.badHttpPort) > 0 || size(variables.badLogLevel) > 0 || size(variables.badMemoryLimit) > 0 || size(variables.badCpuRequest) > 0 || size(variables.badStateVolume) > 0 || size(variables.tooLong) > 0 || size(variables.tooManyContainers) > 0 || size(variables.hostNetwork) > 0 || size(variables.windows) > 0 || size(variables.httpPortTaken) > 0 || size(variables.strangeVolumes) > 0 || size(variables.strangeSidecars) > 0 || size(variables.badSettings) > 0 || size(variables.noTrustBundle) > 0 || size(variables.tooLittleMemory) > 0 || size(variables.portTaken) > 0 || size(variables.applicationPortTaken) > 0
+      expression: size(variables.badInject) > 0 || size(variables.badInjected) > 0 || size(variables.badShmSize) > 0 || size(variables.badHttpPort) > 0 || size(variables.badLogLevel) > 0 || size(variables.badMemoryLimit) > 0 || size(variables.badCpuRequest) > 0 || size(variables.badStateVolume) > 0 || size(variables.badPostgresSecret) > 0 || size(variables.tooLong) > 0 || size(variables.tooManyContainers) > 0 || size(variables.hostNetwork) > 0 || size(variables.windows) > 0 || size(variables.httpPortTaken) > 0 || size(variables.strangeVolumes) > 0 || size(variables.strangeSidecars) > 0 || size(variables.badSettings) > 0 || size(variables.noTrustBundle) > 0 || size(variables.tooLittleMemory) > 0 || size(variables.portTaken) > 0 || size(variables.applicationPortTaken) > 0
   validations:
     - expression: size(variables.badInject) == 0
       message: 'label spillway.dev/inject is malformed: "…". Write true or false.'
@@ -133,6 +135,10 @@ spec:
     - expression: size(variables.badStateVolume) == 0
       message: 'annotation spillway.dev/state-volume is malformed: "…". Write the name of a volume.'
       messageExpression: "'annotation spillway.dev/state-volume is malformed: \"' + [variables.badStateVolume[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + '\". Write the name of a volume.'"
+      reason: Forbidden
+    - expression: size(variables.badPostgresSecret) == 0
+      message: 'annotation spillway.dev/postgres-secret is malformed: "…". Write the name of a Secret.'
+      messageExpression: "'annotation spillway.dev/postgres-secret is malformed: \"' + [variables.badPostgresSecret[0].replace('\\n', ' ')].map(t, t.size() <= 60 ? t : t.substring(0, 60) + '…')[0] + '\". Write the name of a Secret.'"
       reason: Forbidden
     - expression: size(variables.tooLong) == 0
       message: 'the pod has a … that is too long to check (allowed: at most 2000 containers, volumes, or ports, variables and mounts of a container). Shorten it, or label the pod spillway.dev/inject: "false".'

@@ -110,10 +110,17 @@ const demandSchema = {
         "The Demand was removed, or no longer selects this program. Its queue has stopped. Its " +
         "items are deleted after this time, unless the manifest is back before.",
     },
+    database: {
+      type: "object",
+      description:
+        "Only with `durability: Postgres`. `problem` says why this pod cannot use the database, " +
+        "and `slowness` that new rows are found late. `counts` are `countsAgeSeconds` old.",
+      properties: { problem: text, slowness: text, countsAgeSeconds: number, queueId: number },
+    },
     replication: {
       type: "object",
       description:
-        "Only with `durability: Replicated`: this pod's role, and the term with its primary and " +
+        "Only with durability Replicated or Postgres: this pod's role, and the term with its primary and " +
         "backup. `isRedundant`: the backup has every acknowledged change. `isStalled`: the " +
         "primary waits for a silent backup. `countsFrom` names the primary that the numbers of " +
         "this response are from. `disconnectedSeconds`: for how long this pod has had no " +
@@ -171,7 +178,7 @@ async function described({ node }: WorkContext, own: DemandReport): Promise<Part
   const { name, request, response, desiredProviders, maxProviders, replication } = view;
   if (replication === undefined || replication.countsFrom !== undefined) return view;
   const { paused, isStopping, droppedInSeconds } = view;
-  const state = { replication, paused, isStopping, droppedInSeconds };
+  const state = { replication, database: view.database, paused, isStopping, droppedInSeconds };
   return { name, request, response, desiredProviders, maxProviders, ...state };
 }
 

@@ -92,7 +92,7 @@ export function ownItemRoutes(app: FastifyInstance, context: OwnQueuesContext): 
 function payloadsRoute(app: FastifyInstance, context: OwnQueuesContext): void {
   app.get<TicketRoute>("/v1/queues/items/:ticket/payloads", ticketRoute, async (call, reply) => {
     const { work, ownQueues } = context.node;
-    const found = ownQueues?.withPayloads(call.params.ticket);
+    const found = await ownQueues?.withPayloads(call.params.ticket);
     if (found?.ok !== true) return sendProblem(reply, found?.refusal ?? notConfigured);
     const { demand, state, request, outcome } = found.value;
     const isCut = outcome !== undefined && state !== "dead" && request?.length === maxExcerptBytes;

@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/report.proto.
  */
 export const file_spillway_queues_v1_report: GenFile = /*@__PURE__*/
-  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcmVwb3J0LnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEi7AYKDERlbWFuZFJlcG9ydBIMCgRuYW1lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSLgoGY291bnRzGAQgASgLMh4uc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1Db3VudHMSHAoUb2xkZXN0X3JlYWR5X3NlY29uZHMYBSABKAESGQoRZGVzaXJlZF9wcm92aWRlcnMYBiABKA0SFQoNbWF4X3Byb3ZpZGVycxgHIAEoDRIPCgdkZWZpY2l0GAggASgNEjUKCXByb3ZpZGVycxgJIAMoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm92aWRlclJlcG9ydBI0Cghwcm9ncmVzcxgKIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm9ncmVzc1JlcG9ydBIaCg1mdWxsX3JlZnVzYWxzGAsgASgJSACIAQESLwoJbGFzdF9kZWFkGAwgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkxhc3REZWFkEhkKDGRlYWRfZHJvcHBlZBgNIAEoCUgBiAEBEh8KEmRyb3BwZWRfaW5fc2Vjb25kcxgOIAEoAUgCiAEBEjoKC3JlcGxpY2F0aW9uGA8gASgLMiUuc3BpbGx3YXkucXVldWVzLnYxLlJlcGxpY2F0aW9uUmVwb3J0EhgKC2lzX3N0b3BwaW5nGBAgASgISAOIAQESMQoHbGltaXRlZBgRIAEoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5MaW1pdGVkSXRlbXMSNQoJc2NoZWR1bGVzGBIgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlNjaGVkdWxlUmVwb3J0EhYKCXVzZXNfa2V5cxgTIAEoCEgEiAEBEjIKBnJlY2VudBgUIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlbnRBY3Rpdml0eRIOCgZwYXVzZWQYFSABKAgSMAoHZmFpbGluZxgWIAEoCzIfLnNwaWxsd2F5LnF1ZXVlcy52MS5GYWlsaW5nV29ya0IQCg5fZnVsbF9yZWZ1c2Fsc0IPCg1fZGVhZF9kcm9wcGVkQhUKE19kcm9wcGVkX2luX3NlY29uZHNCDgoMX2lzX3N0b3BwaW5nQgwKCl91c2VzX2tleXMiSwoLRmFpbGluZ1dvcmsSDAoEY29kZRgBIAEoCRIQCghyZXRyeWluZxgCIAEoDRIOCgZmYWlsZWQYAyABKA0SDAoEZG9uZRgEIAEoDSJ8CgpJdGVtQ291bnRzEg0KBXJlYWR5GAEgASgNEg4KBmxlYXNlZBgCIAEoDRIPCgdkZWxheWVkGAMgASgNEgwKBGRvbmUYBCABKA0SDAoEZGVhZBgFIAEoDRIRCgljYW5jZWxsZWQYBiABKA0SDwoHZXhwaXJlZBgHIAEoDSJcCg5Qcm92aWRlclJlcG9ydBIKCgJpZBgBIAEoCRIOCgZsZWFzZWQYAiABKA0SDgoGY3JlZGl0GAMgASgBEhMKBnJ0dF9tcxgEIAEoAUgAiAEBQgkKB19ydHRfbXMiXAoOUHJvZ3Jlc3NSZXBvcnQSDAoEdGV4dBgBIAEoCRITCgthZ2Vfc2Vjb25kcxgCIAEoARIOCgZ0aWNrZXQYAyABKAkSFwoPcnVubmluZ19zZWNvbmRzGAQgASgBIj0KCExhc3REZWFkEg4KBnRpY2tldBgBIAEoCRIMCgRjb2RlGAIgASgJEhMKC2FnZV9zZWNvbmRzGAMgASgBIrkCChFSZXBsaWNhdGlvblJlcG9ydBIMCgRyb2xlGAEgASgJEhEKBHRlcm0YAiABKAFIAIgBARIUCgdwcmltYXJ5GAMgASgJSAGIAQESEwoGYmFja3VwGAQgASgJSAKIAQESGQoMaXNfcmVkdW5kYW50GAUgASgISAOIAQESFwoKaXNfc3RhbGxlZBgGIAEoCEgEiAEBEhgKC2NvdW50c19mcm9tGAcgASgJSAWIAQESIQoUZGlzY29ubmVjdGVkX3NlY29uZHMYCCABKAFIBogBAUIHCgVfdGVybUIKCghfcHJpbWFyeUIJCgdfYmFja3VwQg8KDV9pc19yZWR1bmRhbnRCDQoLX2lzX3N0YWxsZWRCDgoMX2NvdW50c19mcm9tQhcKFV9kaXNjb25uZWN0ZWRfc2Vjb25kcyIpCgxMaW1pdGVkSXRlbXMSDQoFaXRlbXMYASABKA0SCgoCYnkYAiADKAkitwEKDlNjaGVkdWxlUmVwb3J0EgwKBG5hbWUYASABKAkSDAoEY3JvbhgCIAEoCRIRCgl0aW1lX3pvbmUYAyABKAkSDQoFYWRkZWQYBCABKAESDwoHc2tpcHBlZBgFIAEoARITCgZ0aWNrZXQYBiABKAlIAIgBARIRCgRsYXN0GAcgASgJSAGIAQESEQoEbmV4dBgIIAEoCUgCiAEBQgkKB190aWNrZXRCBwoFX2xhc3RCBwoFX25leHQibAoOUmVjZW50QWN0aXZpdHkSFwoPZG9uZV9wZXJfc2Vjb25kGAEgASgBEhkKEWZhaWxlZF9wZXJfc2Vjb25kGAIgASgBEg0KBXRyZW5kGAMgAygNEhcKD2xhc3Rfc3RlcF9hdF9tcxgEIAEoAWIGcHJvdG8z");
+  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcmVwb3J0LnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEiogcKDERlbWFuZFJlcG9ydBIMCgRuYW1lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSLgoGY291bnRzGAQgASgLMh4uc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1Db3VudHMSHAoUb2xkZXN0X3JlYWR5X3NlY29uZHMYBSABKAESGQoRZGVzaXJlZF9wcm92aWRlcnMYBiABKA0SFQoNbWF4X3Byb3ZpZGVycxgHIAEoDRIPCgdkZWZpY2l0GAggASgNEjUKCXByb3ZpZGVycxgJIAMoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm92aWRlclJlcG9ydBI0Cghwcm9ncmVzcxgKIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm9ncmVzc1JlcG9ydBIaCg1mdWxsX3JlZnVzYWxzGAsgASgJSACIAQESLwoJbGFzdF9kZWFkGAwgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkxhc3REZWFkEhkKDGRlYWRfZHJvcHBlZBgNIAEoCUgBiAEBEh8KEmRyb3BwZWRfaW5fc2Vjb25kcxgOIAEoAUgCiAEBEjoKC3JlcGxpY2F0aW9uGA8gASgLMiUuc3BpbGx3YXkucXVldWVzLnYxLlJlcGxpY2F0aW9uUmVwb3J0EhgKC2lzX3N0b3BwaW5nGBAgASgISAOIAQESMQoHbGltaXRlZBgRIAEoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5MaW1pdGVkSXRlbXMSNQoJc2NoZWR1bGVzGBIgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlNjaGVkdWxlUmVwb3J0EhYKCXVzZXNfa2V5cxgTIAEoCEgEiAEBEjIKBnJlY2VudBgUIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlbnRBY3Rpdml0eRIOCgZwYXVzZWQYFSABKAgSMAoHZmFpbGluZxgWIAEoCzIfLnNwaWxsd2F5LnF1ZXVlcy52MS5GYWlsaW5nV29yaxI0CghkYXRhYmFzZRgXIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5EYXRhYmFzZVJlcG9ydEIQCg5fZnVsbF9yZWZ1c2Fsc0IPCg1fZGVhZF9kcm9wcGVkQhUKE19kcm9wcGVkX2luX3NlY29uZHNCDgoMX2lzX3N0b3BwaW5nQgwKCl91c2VzX2tleXMisgEKDkRhdGFiYXNlUmVwb3J0EhQKB3Byb2JsZW0YASABKAlIAIgBARIVCghzbG93bmVzcxgCIAEoCUgBiAEBEh8KEmNvdW50c19hZ2Vfc2Vjb25kcxgDIAEoAUgCiAEBEhUKCHF1ZXVlX2lkGAQgASgBSAOIAQFCCgoIX3Byb2JsZW1CCwoJX3Nsb3duZXNzQhUKE19jb3VudHNfYWdlX3NlY29uZHNCCwoJX3F1ZXVlX2lkIksKC0ZhaWxpbmdXb3JrEgwKBGNvZGUYASABKAkSEAoIcmV0cnlpbmcYAiABKA0SDgoGZmFpbGVkGAMgASgNEgwKBGRvbmUYBCABKA0ifAoKSXRlbUNvdW50cxINCgVyZWFkeRgBIAEoDRIOCgZsZWFzZWQYAiABKA0SDwoHZGVsYXllZBgDIAEoDRIMCgRkb25lGAQgASgNEgwKBGRlYWQYBSABKA0SEQoJY2FuY2VsbGVkGAYgASgNEg8KB2V4cGlyZWQYByABKA0iXAoOUHJvdmlkZXJSZXBvcnQSCgoCaWQYASABKAkSDgoGbGVhc2VkGAIgASgNEg4KBmNyZWRpdBgDIAEoARITCgZydHRfbXMYBCABKAFIAIgBAUIJCgdfcnR0X21zIlwKDlByb2dyZXNzUmVwb3J0EgwKBHRleHQYASABKAkSEwoLYWdlX3NlY29uZHMYAiABKAESDgoGdGlja2V0GAMgASgJEhcKD3J1bm5pbmdfc2Vjb25kcxgEIAEoASI9CghMYXN0RGVhZBIOCgZ0aWNrZXQYASABKAkSDAoEY29kZRgCIAEoCRITCgthZ2Vfc2Vjb25kcxgDIAEoASK5AgoRUmVwbGljYXRpb25SZXBvcnQSDAoEcm9sZRgBIAEoCRIRCgR0ZXJtGAIgASgBSACIAQESFAoHcHJpbWFyeRgDIAEoCUgBiAEBEhMKBmJhY2t1cBgEIAEoCUgCiAEBEhkKDGlzX3JlZHVuZGFudBgFIAEoCEgDiAEBEhcKCmlzX3N0YWxsZWQYBiABKAhIBIgBARIYCgtjb3VudHNfZnJvbRgHIAEoCUgFiAEBEiEKFGRpc2Nvbm5lY3RlZF9zZWNvbmRzGAggASgBSAaIAQFCBwoFX3Rlcm1CCgoIX3ByaW1hcnlCCQoHX2JhY2t1cEIPCg1faXNfcmVkdW5kYW50Qg0KC19pc19zdGFsbGVkQg4KDF9jb3VudHNfZnJvbUIXChVfZGlzY29ubmVjdGVkX3NlY29uZHMiKQoMTGltaXRlZEl0ZW1zEg0KBWl0ZW1zGAEgASgNEgoKAmJ5GAIgAygJIrcBCg5TY2hlZHVsZVJlcG9ydBIMCgRuYW1lGAEgASgJEgwKBGNyb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJEg0KBWFkZGVkGAQgASgBEg8KB3NraXBwZWQYBSABKAESEwoGdGlja2V0GAYgASgJSACIAQESEQoEbGFzdBgHIAEoCUgBiAEBEhEKBG5leHQYCCABKAlIAogBAUIJCgdfdGlja2V0QgcKBV9sYXN0QgcKBV9uZXh0ImwKDlJlY2VudEFjdGl2aXR5EhcKD2RvbmVfcGVyX3NlY29uZBgBIAEoARIZChFmYWlsZWRfcGVyX3NlY29uZBgCIAEoARINCgV0cmVuZBgDIAMoDRIXCg9sYXN0X3N0ZXBfYXRfbXMYBCABKAFiBnByb3RvMw");
 
 /**
  * A Demand at one pod. Only the primary has its numbers.
@@ -112,7 +112,7 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
   droppedInSeconds?: number | undefined;
 
   /**
-   * Only with `durability: Replicated`.
+   * Only with durability Replicated or Postgres.
    *
    * @generated from field: spillway.queues.v1.ReplicationReport replication = 15;
    */
@@ -160,6 +160,13 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
    * @generated from field: spillway.queues.v1.FailingWork failing = 22;
    */
   failing?: FailingWork | undefined;
+
+  /**
+   * Only with `durability: Postgres`.
+   *
+   * @generated from field: spillway.queues.v1.DatabaseReport database = 23;
+   */
+  database?: DatabaseReport | undefined;
 };
 
 /**
@@ -168,6 +175,48 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
  */
 export const DemandReportSchema: GenMessage<DemandReport> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_report, 0);
+
+/**
+ * The database of a Demand, as one pod finds it.
+ *
+ * @generated from message spillway.queues.v1.DatabaseReport
+ */
+export type DatabaseReport = Message<"spillway.queues.v1.DatabaseReport"> & {
+  /**
+   * A sentence that says why this pod cannot use it, and what to do.
+   *
+   * @generated from field: optional string problem = 1;
+   */
+  problem?: string | undefined;
+
+  /**
+   * A sentence that says that the primary has lately taken long to find new rows.
+   *
+   * @generated from field: optional string slowness = 2;
+   */
+  slowness?: string | undefined;
+
+  /**
+   * The time since the rows were counted. Absent: `counts` has only the items in memory.
+   *
+   * @generated from field: optional double counts_age_seconds = 3;
+   */
+  countsAgeSeconds?: number | undefined;
+
+  /**
+   * It is the same for all pods that use the same database. Absent: this pod has not reached it yet.
+   *
+   * @generated from field: optional double queue_id = 4;
+   */
+  queueId?: number | undefined;
+};
+
+/**
+ * Describes the message spillway.queues.v1.DatabaseReport.
+ * Use `create(DatabaseReportSchema)` to create a new message.
+ */
+export const DatabaseReportSchema: GenMessage<DatabaseReport> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_report, 1);
 
 /**
  * Attempts that fail and are retried: sidecar/work/items/retries.ts.
@@ -209,7 +258,7 @@ export type FailingWork = Message<"spillway.queues.v1.FailingWork"> & {
  * Use `create(FailingWorkSchema)` to create a new message.
  */
 export const FailingWorkSchema: GenMessage<FailingWork> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 1);
+  messageDesc(file_spillway_queues_v1_report, 2);
 
 /**
  * The items in each state. Those that have ended count while they are retained.
@@ -258,7 +307,7 @@ export type ItemCounts = Message<"spillway.queues.v1.ItemCounts"> & {
  * Use `create(ItemCountsSchema)` to create a new message.
  */
 export const ItemCountsSchema: GenMessage<ItemCounts> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 2);
+  messageDesc(file_spillway_queues_v1_report, 3);
 
 /**
  * A connected provider.
@@ -296,7 +345,7 @@ export type ProviderReport = Message<"spillway.queues.v1.ProviderReport"> & {
  * Use `create(ProviderReportSchema)` to create a new message.
  */
 export const ProviderReportSchema: GenMessage<ProviderReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 3);
+  messageDesc(file_spillway_queues_v1_report, 4);
 
 /**
  * The progress that an application has reported for an item.
@@ -334,7 +383,7 @@ export type ProgressReport = Message<"spillway.queues.v1.ProgressReport"> & {
  * Use `create(ProgressReportSchema)` to create a new message.
  */
 export const ProgressReportSchema: GenMessage<ProgressReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 4);
+  messageDesc(file_spillway_queues_v1_report, 5);
 
 /**
  * The most recent dead item.
@@ -367,7 +416,7 @@ export type LastDead = Message<"spillway.queues.v1.LastDead"> & {
  * Use `create(LastDeadSchema)` to create a new message.
  */
 export const LastDeadSchema: GenMessage<LastDead> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 5);
+  messageDesc(file_spillway_queues_v1_report, 6);
 
 /**
  * A pod's part in a replicated queue, as far as that pod knows.
@@ -435,7 +484,7 @@ export type ReplicationReport = Message<"spillway.queues.v1.ReplicationReport"> 
  * Use `create(ReplicationReportSchema)` to create a new message.
  */
 export const ReplicationReportSchema: GenMessage<ReplicationReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 6);
+  messageDesc(file_spillway_queues_v1_report, 7);
 
 /**
  * The ready items that limits or held keys stop now.
@@ -461,7 +510,7 @@ export type LimitedItems = Message<"spillway.queues.v1.LimitedItems"> & {
  * Use `create(LimitedItemsSchema)` to create a new message.
  */
 export const LimitedItemsSchema: GenMessage<LimitedItems> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 7);
+  messageDesc(file_spillway_queues_v1_report, 8);
 
 /**
  * A schedule. Its counts survive a change of the primary.
@@ -525,7 +574,7 @@ export type ScheduleReport = Message<"spillway.queues.v1.ScheduleReport"> & {
  * Use `create(ScheduleReportSchema)` to create a new message.
  */
 export const ScheduleReportSchema: GenMessage<ScheduleReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 8);
+  messageDesc(file_spillway_queues_v1_report, 9);
 
 /**
  * The part of a queue's history that an overview of many queues needs.
@@ -565,5 +614,5 @@ export type RecentActivity = Message<"spillway.queues.v1.RecentActivity"> & {
  * Use `create(RecentActivitySchema)` to create a new message.
  */
 export const RecentActivitySchema: GenMessage<RecentActivity> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 9);
+  messageDesc(file_spillway_queues_v1_report, 10);
 

@@ -3,10 +3,10 @@ import { type LocatedApp, readApps } from "../../../../../cli/up/load/apps-file.
 import { parseLocatedDocuments } from "../../../../../cli/up/load/located-document.ts";
 import { planPorts } from "../../../../../cli/up/supervise/port-plan.ts";
 
-function apps(...list: object[]): LocatedApp[] {
+function apps(...list: object[]): readonly LocatedApp[] {
   const text = JSON.stringify({ apps: list.map((it) => ({ labels: {}, command: ["x"], ...it })) });
   const parsed = parseLocatedDocuments("apps.yaml", text);
-  return readApps("apps.yaml", parsed.ok ? parsed.documents : []);
+  return readApps("apps.yaml", parsed.ok ? parsed.documents : []).apps;
 }
 
 const allBut =

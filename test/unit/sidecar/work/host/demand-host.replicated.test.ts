@@ -190,13 +190,13 @@ test("each item is counted once, and no counter decreases when the primary chang
   expect(new Set(await series("term"))).toEqual(
     new Set([pods.cluster.authority.termOf("echo")?.number]),
   );
-  const counts = pods.all.map(({ node, work }) => {
-    const rows = node.ownQueues.list({ limit: 10, state: "ready" });
+  const counts = pods.all.map(async ({ node, work }) => {
+    const rows = await node.ownQueues.list({ limit: 10, state: "ready" });
     const { unsavedItems } = node.demands.hosts.get("echo")?.exposure ?? {};
     const [view] = work.demands();
     return [view?.counts.ready, rows.ok && rows.value.items.length, unsavedItems].join();
   });
-  expect(counts.sort()).toEqual(["0,0,0", "0,0,0", "3,3,3"]);
+  expect((await Promise.all(counts)).sort()).toEqual(["0,0,0", "0,0,0", "3,3,3"]);
 });
 
 describe("a pod that stops", () => {

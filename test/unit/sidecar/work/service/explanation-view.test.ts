@@ -20,14 +20,14 @@ async function producing() {
   return { cluster, producer };
 }
 
-function explain({ node }: ClusterNode, ticket: string): ExplanationView {
-  const explained = node.demands.explain(ticket);
+async function explain({ node }: ClusterNode, ticket: string): Promise<ExplanationView> {
+  const explained = await node.demands.explain(ticket);
   if (!explained.ok) throw new Error(explained.refusal.detail);
   return explained.value;
 }
 
-function sentences(node: ClusterNode, ticket: string): string[] {
-  return explain(node, ticket).reasons.map(({ message }) => message);
+async function sentences(node: ClusterNode, ticket: string): Promise<string[]> {
+  return (await explain(node, ticket)).reasons.map(({ message }) => message);
 }
 
 describe("an explanation", () => {
@@ -36,7 +36,7 @@ describe("an explanation", () => {
     const ticket = await cluster.add(producer, "echo", { delayMs: 60_000 });
     await cluster.time.elapse(10_000);
     const until = new Date(cluster.nowEpochMs() + 50_000).toISOString();
-    expect(explain(producer, ticket)).toEqual({
+    expect(await explain(producer, ticket)).toEqual({
       state: "delayed",
       nodeId: "producer",
       reasons: [
@@ -55,7 +55,7 @@ describe("an explanation", () => {
     producer.configure({ demands: [] });
     const until = new Date(cluster.nowEpochMs() + 600_000).toISOString();
     const message = expect.stringContaining(until);
-    expect(explain(producer, ticket).reasons).toEqual([
+    expect((await explain(producer, ticket)).reasons).toEqual([
       { code: "DEMAND_REMOVED", message, facts: { until } },
     ]);
   });
@@ -72,7 +72,7 @@ describe("an explanation", () => {
       delayMs: 60_000,
     });
     await cluster.after(failing, 1_000);
-    expect(sentences(producer, ticket)).toEqual([
+    expect(await sentences(producer, ticket)).toEqual([
       expect.stringMatching(/ 20\S+Z .*1 failed attempt$/),
     ]);
   });
@@ -89,10 +89,10 @@ describe("an explanation", () => {
     ];
     await cluster.pull(provider, "echo");
     await cluster.time.elapse(100);
-    expect(sentences(producer, ticket)).toEqual([
+    expect(await sentences(producer, ticket)).toEqual([
       expect.stringMatching(/1 connected.*1 slot\b.*1 item\b/),
     ]);
-    expect(sentences(producer, held)).toEqual([expect.stringContaining("provider provider")]);
+    expect(await sentences(producer, held)).toEqual([expect.stringContaining("provider provider")]);
   });
 
   it("shows that the application is not listening on its port, until it is", async () => {
@@ -104,20 +104,22 @@ describe("an explanation", () => {
     provider.node.capabilities.reportNotReady("echo", reason);
     const ticket = await cluster.add(producer, "echo");
     await cluster.time.elapse(1_000);
-    expect(sentences(producer, ticket)).toEqual([
+    expect(await sentences(producer, ticket)).toEqual([
       expect.stringMatching(/not listening.*8080.*provider provider/),
     ]);
     const notReady = { kind: "notReady", port: 8_080, detail: "/ready answers 503" } as const;
     provider.node.capabilities.reportNotReady("echo", notReady);
     await cluster.time.elapse(10);
-    expect(sentences(producer, ticket)).toEqual([
+    expect(await sentences(producer, ticket)).toEqual([
       expect.stringMatching(/not ready.*provider provider.*\/ready answers 503/),
     ]);
     const view = provider.node.capabilities.capability("echo");
     expect(view.ok && view.value.notDelivering).toBe("/ready answers 503");
     provider.node.capabilities.reportNotReady("echo", undefined);
     await cluster.time.elapse(10);
-    expect(sentences(producer, ticket)).toEqual([expect.stringMatching(/^all providers are busy/)]);
+    expect(await sentences(producer, ticket)).toEqual([
+      expect.stringMatching(/^all providers are busy/),
+    ]);
   });
 
   it("shows a type mismatch with the peer and the difference", async () => {
@@ -128,7 +130,7 @@ describe("an explanation", () => {
     });
     const ticket = await cluster.add(producer, "echo");
     await cluster.time.elapse(5_000);
-    expect(explain(producer, ticket).reasons).toEqual([
+    expect((await explain(producer, ticket)).reasons).toEqual([
       expect.objectContaining({ code: "NO_PROVIDER" }),
       {
         code: "TYPE_MISMATCH",
@@ -144,7 +146,7 @@ describe("an explanation", () => {
     const { cluster, producer } = await producing();
     const first = await cluster.add(producer, "echo", { orderingKey: "customer-7" });
     const second = await cluster.add(producer, "echo", { orderingKey: "customer-7" });
-    expect(sentences(producer, second)).toEqual([expect.stringContaining(first)]);
+    expect(await sentences(producer, second)).toEqual([expect.stringContaining(first)]);
   });
 
   it("shows how long a lost provider retains the item, and how an item finished", async () => {
@@ -154,11 +156,11 @@ describe("an explanation", () => {
     await cluster.pull(provider, "echo");
     await provider.kill();
     await cluster.time.elapse(4_000);
-    expect(sentences(producer, ticket)).toEqual([
+    expect(await sentences(producer, ticket)).toEqual([
       expect.stringMatching(/provider provider .* 20\S+Z$/),
     ]);
     await cluster.after(producer.node.demands.cancel(ticket), 1_000);
-    expect(sentences(producer, ticket)).toEqual([
+    expect(await sentences(producer, ticket)).toEqual([
       expect.stringMatching(/^ended as cancelled: CANCELLED: ./),
     ]);
   });
@@ -167,10 +169,10 @@ describe("an explanation", () => {
     const { cluster, producer } = await producing();
     const other = await cluster.start("other", { demands: [demand] });
     const ticket = await cluster.add(other, "echo");
-    expect(producer.node.demands.explain(ticket)).toMatchObject({
+    expect(await producer.node.demands.explain(ticket)).toMatchObject({
       refusal: { code: "QUEUE_LOST" },
     });
-    expect(producer.node.demands.explain("nonsense")).toMatchObject({
+    expect(await producer.node.demands.explain("nonsense")).toMatchObject({
       refusal: { code: "UNKNOWN_TICKET" },
     });
   });
@@ -198,7 +200,7 @@ it("shows the same progress as the item and its demand", async () => {
   const heartbeat = { kind: "heartbeat", progress: "120 of 500 pages" } as const;
   await cluster.after(provider.node.capabilities.settle(lease, heartbeat), 10);
   await cluster.time.elapse(3_000);
-  const { reasons } = explain(producer, ticket);
+  const { reasons } = await explain(producer, ticket);
   expect(reasons).toEqual([
     {
       code: "LEASED",
@@ -234,7 +236,7 @@ describe("the explanation of a finished item", () => {
     const error = { code: "NOT_AN_IMAGE", message: "no picture", retryable: false, details: "" };
     const rejecting = provider.node.capabilities.settle(lease, { kind: "reject", error });
     await cluster.after(rejecting, 1_000);
-    expect(explain(producer, ticket).reasons).toEqual([
+    expect((await explain(producer, ticket)).reasons).toEqual([
       {
         code: "ENDED",
         message: expect.stringMatching(/dead.*NOT_AN_IMAGE.*1 attempt\b.*no picture/),

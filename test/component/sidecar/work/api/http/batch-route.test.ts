@@ -36,8 +36,8 @@ async function rig(queue: object = {}) {
   const server = await appServerOf(node, { timers });
   onTestFinished(() => server.close(0));
   const run = (): Promise<void> => pods.cluster.time.elapse(100);
-  const queued = () => {
-    const page = primary.items("echo", { state: "ready", limit: 1_000 });
+  const queued = async () => {
+    const page = await primary.items("echo", { state: "ready", limit: 1_000 });
     return page.ok ? page.value.items : [];
   };
   return {
@@ -51,7 +51,7 @@ async function rig(queue: object = {}) {
       return response;
     },
     async cancelOldest(): Promise<void> {
-      void primary.cancel(queued()[0]?.ticket ?? "");
+      void queued().then(([first]) => primary.cancel(first?.ticket ?? ""));
       await run();
     },
   };
@@ -62,8 +62,8 @@ test("a batch starts its adds before the first is replicated, and they stay in o
   const response = post(batchOf(small(600)));
   await eventually(() => signals.length === apiLimits.batchWindowAdds);
   const entries = await until(response);
-  expect(entries.map((it) => it.ticket)).toEqual(queued().map((it) => it.ticket));
-  expect(queued().map((it) => it.priority)).toEqual(entries.map((_, index) => index % 10));
+  expect(entries.map((it) => it.ticket)).toEqual((await queued()).map((it) => it.ticket));
+  expect((await queued()).map((it) => it.priority)).toEqual(entries.map((_, index) => index % 10));
 });
 
 test("batches share one window, so many at once stay within the forwarder's limit", async () => {
@@ -97,7 +97,7 @@ test("entries wait for capacity in order, and time out only if the queue stands 
   for (const priority of [1, 2, 3]) {
     await timers.elapse(apiLimits.waitMs - 1);
     await queue.cancelOldest();
-    expect(queue.queued()).toMatchObject([{ priority }]);
+    expect(await queue.queued()).toMatchObject([{ priority }]);
   }
   await timers.elapse(apiLimits.waitMs);
   const codes = [undefined, undefined, undefined, undefined, "QUEUE_FULL"];
@@ -116,6 +116,6 @@ test("a disconnect withdraws the waiting entries, and none overtakes an earlier 
   call.destroy();
   await eventually(() => signals.at(-1)?.aborted === true);
   await run();
-  expect(queued()).toMatchObject([{ priority: 0 }]);
+  expect(await queued()).toMatchObject([{ priority: 0 }]);
   expect(signals).toHaveLength(apiLimits.batchWindowAdds + 1);
 });

@@ -1,0 +1,42 @@
+/** `spillway postgres`: prints the SQL that a database needs. It connects to none. */
+import { type Command, InvalidArgumentError } from "commander";
+import { dropSql, schemaSql, schemaVersion } from "../../sidecar/work/postgres/index.ts";
+import { exitCode } from "../exit-code.ts";
+import type { CommandContext } from "./command-context.ts";
+
+interface SchemaFlags {
+  readonly from: number;
+  readonly applicationRole?: readonly string[];
+  readonly sidecarRole?: readonly string[];
+}
+
+export function postgresCommand(program: Command, { onDone }: CommandContext): void {
+  const print = (sql: string): void => {
+    process.stdout.write(sql);
+    onDone(exitCode.done);
+  };
+  const postgres = program
+    .command("postgres")
+    .description("Print SQL for the database of Demands with durability Postgres.");
+  postgres
+    .command("schema")
+    .description("Print the SQL that creates or upgrades the schema spillway.")
+    .option("--from <version>", "the version that the database has; 0 for none", parseVersion, 0)
+    .option("--application-role <role...>", "let these roles call spillway.add")
+    .option("--sidecar-role <role...>", "let sidecars connect as these roles")
+    .action(({ from, applicationRole = [], sidecarRole = [] }: SchemaFlags) => {
+      print(schemaSql({ from, applicationRoles: applicationRole, sidecarRoles: sidecarRole }));
+    });
+  postgres
+    .command("drop")
+    .description("Print the SQL that deletes all rows of a Demand. Delete the Demand first.")
+    .argument("<demand>", "name of the Demand")
+    .action((demand: string) => print(dropSql(demand)));
+}
+
+function parseVersion(text: string): number {
+  if (/^\d+$/.test(text) && Number(text) <= schemaVersion) return Number(text);
+  throw new InvalidArgumentError(
+    `It must be from 0 to ${schemaVersion}. \`select spillway.version()\` shows it.`,
+  );
+}

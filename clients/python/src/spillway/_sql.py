@@ -1,0 +1,91 @@
+"""Adds an item through the program's own connection to PostgreSQL. It depends on no driver."""
+
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any, Protocol
+
+from google.protobuf.json_format import MessageToJson
+from google.protobuf.message import Message
+
+from spillway._errors import SpillwayError
+from spillway.app.v1 import work_pb2 as pb
+
+# Durations count from the database's clock. Source: sidecar/work/postgres/sql/adds.sql.
+STATEMENT = """select spillway.add(%s::text, %s::text::jsonb, %s::int,
+  coalesce(to_timestamp(%s::float8 / 1000), clock_timestamp() + %s::float8 * interval '1 ms'),
+  clock_timestamp() + %s::float8 * interval '1 ms', %s::text, %s::text, %s::text, %s::text) as id"""
+
+_FIELDS = (
+    "priority",
+    "run_at_epoch_ms",
+    "delay_ms",
+    "deadline_ms",
+    "fairness_key",
+    "ordering_key",
+    "idempotency_key",
+)
+
+# What a missing schema or grant needs, by SQLSTATE.
+_REMEDIES = {
+    "3F000": "The database lacks the schema spillway. Run `spillway postgres schema | psql` on it.",
+    "42501": "This user may not call spillway.add. Run `spillway postgres schema --from 1 "
+    "--application-role USER | psql` as the owner of the schema.",
+}
+
+
+class Connection(Protocol):
+    """One connection to PostgreSQL, such as one of psycopg 3, or `django.db.connection`."""
+
+    def cursor(self) -> Any:
+        """Returns a cursor of the DB-API, whose parameters are `%s`."""
+
+
+def parameters_of(connection: Connection, demand: str, request: object, add: pb.Add) -> list[Any]:
+    """Refuses what it can without a statement, because one that fails aborts the transaction."""
+    if not callable(getattr(connection, "cursor", None)):
+        kind = type(connection).__name__
+        raise TypeError(f"connection is a {kind}. Pass the connection that has the transaction")
+    if add.HasField("unique_key"):
+        raise SpillwayError(
+            "INVALID_ARGUMENT",
+            "A Demand with durability Postgres has no unique keys. Leave it out, or use a Demand "
+            "with durability Replicated.",
+        )
+    if add.HasField("delay_ms") and add.HasField("run_at_epoch_ms"):
+        message = "An item cannot have both delay_seconds and run_at. Leave one out."
+        raise SpillwayError("INVALID_ARGUMENT", message)
+    given = {field.name: value for field, value in add.ListFields()}
+    if isinstance(request, Message):
+        text = MessageToJson(request, ensure_ascii=False)
+    else:
+        text = add.request.decode()
+    if re.search(r"\\u(0000|d[89a-f])", text.replace("\\\\", ""), re.IGNORECASE):
+        message = "PostgreSQL cannot store a NUL or half a surrogate pair in JSON. Remove it."
+        raise SpillwayError("INVALID_PAYLOAD", message)
+    return [demand, text, *map(given.get, _FIELDS), add.traceparent or None]
+
+
+def ticket_of(row: Any) -> str:
+    """Reads the statement's row, whichever row factory has made it."""
+    if isinstance(row, Mapping):
+        return str(row["id"])
+    return row if isinstance(row, str) else str(row[0])
+
+
+@contextmanager
+def raising_refusals() -> Iterator[None]:
+    """Turns the database's refusal into a `SpillwayError`. Other errors stay the driver's."""
+    try:
+        yield
+    except Exception as error:
+        # Django wraps the error of the driver.
+        report = getattr(error, "diag", None) or getattr(error.__cause__, "diag", None)
+        if report is None:
+            raise
+        if remedy := _REMEDIES.get(report.sqlstate):
+            raise SpillwayError("NOT_CONFIGURED", remedy) from error
+        refusal = re.fullmatch(r"([A-Z_]+): (.*)", report.message_primary or "", re.DOTALL)
+        if report.sqlstate != "22023" or refusal is None:
+            raise
+        raise SpillwayError(*refusal.groups()) from error

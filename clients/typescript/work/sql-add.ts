@@ -1,0 +1,88 @@
+/** Adds an item through the program's own connection to PostgreSQL. It depends on no driver. */
+import { checkOptions } from "../option-types.ts";
+import { SdkError } from "../sdk-error.ts";
+import { ItemError, type Refusal } from "./item-error.ts";
+import { itemOptionTypes, validateAdd, type WorkItemOptions } from "./item-options.ts";
+
+/** One connection, such as a `Client` or a `PoolClient` of the package `pg`. */
+export interface SqlClient {
+  /** Runs a statement whose parameters are `$1`, `$2` and so on. */
+  query(text: string, values: unknown[]): Promise<{ readonly rows: readonly unknown[] }>;
+}
+
+/** The options of an item in PostgreSQL, which has no unique keys. */
+export type TransactionItemOptions = Omit<WorkItemOptions, "uniqueKey">;
+
+export const noUniqueKeys: Refusal = {
+  code: "INVALID_ARGUMENT",
+  message:
+    "A Demand with durability Postgres has no unique keys. Leave it out, or use a Demand with " +
+    "durability Replicated.",
+};
+
+/** Durations count from the database's clock. Source: sidecar/work/postgres/sql/adds.sql. */
+const statement = `select spillway.add($1::text, $2::text::jsonb, $3::int,
+  coalesce(to_timestamp($4::float8 / 1000), clock_timestamp() + $5::float8 * interval '1 ms'),
+  clock_timestamp() + $6::float8 * interval '1 ms', $7::text, $8::text, $9::text, $10::text) as id`;
+
+/** What a missing schema or grant needs, by SQLSTATE. */
+const remedies: Readonly<Record<string, string>> = {
+  "3F000": "The database lacks the schema spillway. Run `spillway postgres schema | psql` on it.",
+  "42501":
+    "This user may not call spillway.add. Run `spillway postgres schema --from 1 " +
+    "--application-role USER | psql` as the owner of the schema.",
+};
+
+/**
+ * Refuses what it can without a statement, because a statement that fails aborts the transaction.
+ * @throws {SdkError} `INVALID_OPTION`.
+ * @throws {ItemError} `INVALID_ARGUMENT`, `INVALID_PAYLOAD`, `PAYLOAD_TOO_LARGE`.
+ */
+export function checkSqlAdd(client: SqlClient, json: string, options: WorkItemOptions): void {
+  checkOptions("addInTransaction", options, itemOptionTypes);
+  const isPool = typeof client?.query === "function" && "totalCount" in client;
+  if (isPool || typeof client?.query !== "function") {
+    const given = isPool ? "a pool, which would commit the item by itself" : "no client";
+    const message = `addInTransaction: the first argument is ${given}. Pass the client that has begun the transaction.`;
+    throw new SdkError("INVALID_OPTION", message);
+  }
+  if (options.uniqueKey !== undefined) throw new ItemError(noUniqueKeys);
+  if (options.delayMs !== undefined && options.runAt !== undefined) {
+    const message = "An item cannot have both delayMs and runAt. Leave one out.";
+    throw new ItemError({ code: "INVALID_ARGUMENT", message });
+  }
+  if (/\\u(0000|d[89a-f])/i.test(json.replaceAll("\\\\", ""))) {
+    const message = "PostgreSQL cannot store a NUL or half a surrogate pair in JSON. Remove it.";
+    throw new ItemError({ code: "INVALID_PAYLOAD", message });
+  }
+  const refusal = validateAdd(Buffer.from(json), options);
+  if (refusal !== undefined) throw new ItemError(refusal);
+}
+
+/**
+ * @returns the item's id.
+ * @throws {ItemError} for a refusal. Any other error of the driver is thrown as it is.
+ */
+export async function addRow(
+  client: SqlClient,
+  item: { readonly demand: string; readonly json: string } & TransactionItemOptions,
+): Promise<string> {
+  const times = [item.runAt?.getTime(), item.delayMs, item.deadlineMs];
+  const keys = [item.fairnessKey, item.orderingKey, item.idempotencyKey, item.traceparent];
+  const values = [item.demand, item.json, item.priority, ...times, ...keys].map((it) => it ?? null);
+  try {
+    const { rows } = await client.query(statement, values);
+    return String(Reflect.get(Object(rows[0]), "id"));
+  } catch (cause) {
+    const refusal = cause instanceof Error ? refusalOf(cause) : undefined;
+    throw refusal === undefined ? cause : new ItemError(refusal, { cause });
+  }
+}
+
+function refusalOf(error: Error): Refusal | undefined {
+  const state = String(Reflect.get(error, "code"));
+  const remedy = remedies[state];
+  if (remedy !== undefined) return { code: "NOT_CONFIGURED", message: remedy };
+  const [, code, message = ""] = /^([A-Z_]+): (.*)/s.exec(error.message) ?? [];
+  return state === "22023" && code !== undefined ? { code, message } : undefined;
+}

@@ -1,0 +1,54 @@
+/** `POST /?email=…&apples=…` stores an order and its mail in one transaction. */
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import pg from "pg";
+import { Demand } from "spillway";
+import type { Mail } from "./mailer.ts";
+
+const mails = new Demand<Mail>("order-mails");
+const pool = new pg.Pool({ connectionString: readFileSync("db.uri", "utf8") });
+pool.on("error", (error) => console.error(`An idle connection has ended: ${error.message}`));
+
+/** @returns the number of the order, or undefined if there are too few apples. */
+async function placeOrder(email: string, apples: number): Promise<number | undefined> {
+  const client = await pool.connect();
+  try {
+    await client.query("begin");
+    const insert = "insert into orders (email, apples) values ($1, $2) returning id";
+    const { rows } = await client.query<{ id: number }>(insert, [email, apples]);
+    const order = rows[0]?.id ?? 0;
+    await mails.addInTransaction(client, { to: email, order });
+    const take = "update stock set apples = apples - $1 where apples >= $1";
+    const isInStock = (await client.query(take, [apples])).rowCount === 1;
+    // A rollback takes back the mail together with the order.
+    await client.query(isInStock ? "commit" : "rollback");
+    client.release();
+    return isInStock ? order : undefined;
+  } catch (error) {
+    // Closing the connection rolls its transaction back.
+    client.release(true);
+    throw error;
+  }
+}
+
+async function respondTo(method = "", url = ""): Promise<[status: number, text: string]> {
+  const query = new URLSearchParams(url.split("?")[1]);
+  const [email, apples] = [query.get("email"), Number(query.get("apples"))];
+  if (method !== "POST" || !email || !Number.isInteger(apples) || apples < 1) {
+    return [method === "GET" ? 200 : 400, "Send POST /?email=ann@example.com&apples=3"];
+  }
+  const order = await placeOrder(email, apples);
+  return order === undefined ? [409, "There are too few apples."] : [201, `Order ${order}`];
+}
+
+const server = createServer(({ method, url }, response) => {
+  respondTo(method, url).then(
+    ([status, text]) => response.writeHead(status).end(`${text}\n`),
+    (error: unknown) => {
+      console.error(String(error));
+      response.writeHead(503).end("Please try again later.\n");
+    },
+  );
+});
+server.listen(Number(process.env["PORT"]), "127.0.0.1");
+process.once("SIGTERM", () => server.close(() => void pool.end()));

@@ -1,0 +1,62 @@
+/** What a Demand with durability Postgres must not have, and where its database is named. */
+import { z } from "zod";
+import { celRule, refusedWith } from "../schema/rule.ts";
+
+/** The field `postgres` of apps.yaml and of a node's file. */
+export const postgresField = z
+  .strictObject({
+    uriFile: z.string().min(1).max(4_096).meta({
+      description: "A file with the address: `postgres://USER:PASSWORD@HOST:PORT/DATABASE`.",
+    }),
+    caFile: z.string().min(1).max(4_096).optional().meta({
+      description:
+        "The CA that the server's certificate is verified against. Absent: those of Node.",
+    }),
+  })
+  .meta({
+    description:
+      "The database of the Demands with `durability: Postgres`. Paths are relative to this file.",
+  });
+
+export type PostgresFiles = z.output<typeof postgresField>;
+
+const unsupported = {
+  problem: "is not supported with durability Postgres, whose only limit is the database's disk",
+  remedy: "Remove it, or use durability Replicated.",
+};
+
+/** Each field, and the value that it has if it is not written. */
+const fields: readonly (readonly [path: string, unwritten?: string | number])[] = [
+  ["queue.maxItems", 100_000],
+  ["queue.maxItemsPerKey"],
+  ["queue.overflow", "Refuse"],
+  ["deadLetter.maxItems"],
+  ["retention.maxItems", 10_000],
+  ["retention.maxBytes", "64Mi"],
+  ["retention.keys.maxItems", 100_000],
+];
+
+/** These rules of a spec, for zod's `superRefine` and in CEL. */
+export const postgresRules = {
+  refine: (
+    spec: { readonly queue: { readonly durability: string } },
+    context: z.core.$RefinementCtx,
+  ) => {
+    if (spec.queue.durability !== "Postgres") return;
+    const { error: message, params } = refusedWith(unsupported);
+    for (const [field, unwritten] of fields) {
+      const path = field.split(".");
+      const value = path.reduce(
+        (at: unknown, step): unknown => Reflect.get(Object(at), step),
+        spec,
+      );
+      if (value !== unwritten) context.addIssue({ code: "custom", path, message, params });
+    }
+  },
+  rules: fields.map(([field, unwritten]) => {
+    const literal = typeof unwritten === "string" ? `'${unwritten}'` : String(unwritten);
+    const isUnwritten =
+      unwritten === undefined ? `!has(self.${field})` : `self.${field} == ${literal}`;
+    return celRule(`self.queue.durability != 'Postgres' || ${isUnwritten}`, unsupported, field);
+  }),
+};

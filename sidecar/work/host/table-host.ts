@@ -1,0 +1,287 @@
+/**
+ * The part of a `DemandHost` for a queue whose items are rows. It runs the statements of its
+ * `WindowPod`, inserts adds, and has the upkeep of the table while the pod is the primary.
+ * ../window/window.ts explains the protocol.
+ */
+import { payloadFromJson, redactedDetail } from "../../http/bodies/payload.ts";
+import { type Refusal, refusal, type Result } from "../../refusals/refusal.ts";
+import type { DemandReport } from "../../reports/demand-report.ts";
+import { contractTagOf } from "../core/contract-cache.ts";
+import { refused, type WorkRefusal } from "../core/refusal.ts";
+import type { DemandSnapshot, QueueTally } from "../core/snapshot.ts";
+import { Tickets } from "../core/ticket.ts";
+import { type Added, Adds, DatabaseError, DemandTable, Upkeep } from "../postgres/index.ts";
+import type { DemandQueue } from "../queue/demand-queue.ts";
+import { validateItem, validateRowOptions } from "../queue/item-validation.ts";
+import type { AddOptions } from "../service/work-service.ts";
+import {
+  maxWatches,
+  rowTickets,
+  type Statement,
+  type TableEffect,
+  type TableInput,
+  type Visited,
+  WindowPod,
+  windowOptions,
+} from "../window/index.ts";
+import type { HostComponents } from "./host-components.ts";
+import { primaryAway } from "./queue-away.ts";
+import type { QueueParts } from "./queue-factory.ts";
+import type { PreparedDemand } from "./work-options.ts";
+
+/** The parts that the `DemandHost` supplies. */
+export interface TableHostParts {
+  readonly prepared: () => PreparedDemand;
+  readonly createQueue: (queueId: number, parts: QueueParts) => DemandQueue;
+  readonly ownTerms: () => number;
+  readonly later: (input: TableInput) => void;
+}
+
+/** It gets the sequences of some rows, in their order. A row that does not exist has none. */
+type Visit<T> = (sequences: NonNullable<Visited["sequences"]>) => Result<T> | Promise<Result<T>>;
+
+/** The refusal for a ticket without a row. */
+export const noRow: Refusal = {
+  code: "UNKNOWN_TICKET",
+  detail:
+    "The database has no item with this ticket. Its transaction was not committed, or it has " +
+    "ended and is no longer retained.",
+};
+
+export class TableHost {
+  readonly pod: WindowPod;
+  readonly #components: HostComponents;
+  readonly #parts: TableHostParts;
+  readonly #table: DemandTable;
+  readonly #adds: Adds;
+  readonly #visits = new Map<number, (sequences: Visited["sequences"]) => void>();
+  #lastVisit = 0;
+  #addedItems = 0;
+  #served: { readonly queue: DemandQueue; readonly upkeep: Upkeep } | undefined;
+
+  constructor(components: HostComponents, parts: TableHostParts) {
+    const { database, clock, random, tickets } = components;
+    const { name } = parts.prepared();
+    const self = { nodeId: components.self.nodeId, incarnation: components.self.incarnation };
+    const options = () => parts.prepared().options;
+    this.#components = components;
+    this.#parts = parts;
+    this.#table = new DemandTable(name, {
+      database: database(),
+      self,
+      clock,
+      logger: components.logger,
+      readRequest: (json) => this.#readRequest(json),
+      deadlineMs: () => options().queue.deadlineMs,
+    });
+    this.#adds = new Adds(this.#table, components);
+    this.pod = new WindowPod({
+      self,
+      random,
+      options,
+      tickets: tickets.of(name),
+      ownTerms: parts.ownTerms,
+      createQueue: (queueId, scheduledTicket) => {
+        // These tickets only name holds and schedules, so their key need not be secret.
+        const own = new Tickets(self, new Uint8Array(16), name);
+        own.skip(Math.floor(random.next() * rowTickets.offset));
+        const queueParts = { tickets: own, scheduledTicket, options: windowOptions(options()) };
+        return parts.createQueue(queueId, queueParts);
+      },
+    });
+  }
+
+  /** Why this pod cannot use the database, as a sentence. */
+  get problem(): string | undefined {
+    return this.#table.problem;
+  }
+
+  /** Whether this pod awaits as many outcomes as it may. */
+  get isWatchingMost(): boolean {
+    return this.pod.watches >= maxWatches;
+  }
+
+  /** Undefined unless this pod is the primary. */
+  get upkeep(): Upkeep | undefined {
+    return this.#served?.upkeep;
+  }
+
+  /** The rows that wait, for the history. Undefined before the first count. */
+  get waiting(): Pick<QueueTally, "waiting" | "delayed"> | undefined {
+    const counts = this.upkeep?.waiting?.counts;
+    return counts && { waiting: counts.ready + counts.blocked, delayed: counts.delayed };
+  }
+
+  async add(request: Uint8Array, options: AddOptions): Promise<Added> {
+    const { contract, options: settings } = this.#parts.prepared();
+    const problem =
+      validateRowOptions(options, this.#components.wallClock.nowEpochMs()) ??
+      validateItem(request, options, windowOptions(settings).queue) ??
+      (options.withoutOutcome === true ? undefined : this.#tooManyWatches());
+    if (problem !== undefined) return refused(problem);
+    const isKeyed = options.idempotencyKey !== undefined;
+    const digest = isKeyed ? contract.resolved.request.digest(request) : undefined;
+    const contractTag = contractTagOf(contract.work);
+    const added = await this.#adds.add({ request, options, contractTag, digest });
+    if (!added.ok) return added;
+    this.#addedItems += 1;
+    this.upkeep?.changed();
+    if (options.withoutOutcome !== true) this.pod.watch(added.value.ticket);
+    this.#parts.later({ type: "added" });
+    return added;
+  }
+
+  /** @returns false if this pod awaits too many outcomes. */
+  watch(ticket: string): boolean {
+    if (this.isWatchingMost) return false;
+    this.pod.watch(ticket);
+    this.#parts.later({ type: "added" });
+    return true;
+  }
+
+  /**
+   * Runs `act` while the queue has these rows. Large ones come in several parts, and it runs for
+   * each, until it is refused.
+   * @returns its last result.
+   */
+  async visit<T>(ids: readonly number[], act: Visit<T>): Promise<Result<T>> {
+    let rest = ids;
+    for (;;) {
+      const result = await this.visitFirst(rest, (sequences) => {
+        rest = rest.slice(sequences.length);
+        return act(sequences);
+      });
+      if (!result.ok || rest.length === 0) return result;
+    }
+  }
+
+  /** Runs `act` while the queue has the first of these rows, and as many more as fit. */
+  async visitFirst<T>(ids: readonly number[], act: Visit<T>): Promise<Result<T>> {
+    const [{ queue }, visit] = [this.pod, (this.#lastVisit += 1)];
+    const sequences = await new Promise<Visited["sequences"]>((resolve) => {
+      this.#visits.set(visit, resolve);
+      this.#parts.later({ type: "visit", visit, ids });
+    });
+    try {
+      if (sequences === undefined || this.pod.queue !== queue) return this.#away();
+      return await act(sequences);
+    } finally {
+      this.#parts.later({ type: "leave", visit });
+    }
+  }
+
+  /** Asks the upkeep for some rows. */
+  async find<T>(ask: (upkeep: Upkeep) => Promise<T>): Promise<Result<T>> {
+    try {
+      return this.upkeep === undefined ? this.#away() : { ok: true, value: await ask(this.upkeep) };
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error;
+      return refusal("QUEUE_AWAY", error.message);
+    }
+  }
+
+  perform(effect: TableEffect): void {
+    if (effect.type === "statement") void this.#run(effect.statement);
+    else {
+      this.#visits.get(effect.visit)?.(effect.sequences);
+      this.#visits.delete(effect.visit);
+    }
+  }
+
+  /** Call it when the pod may have become the primary, or may have ceased to be it. */
+  followTerm(): void {
+    const { queue } = this.pod;
+    if (queue === this.#served?.queue) return;
+    this.upkeep?.close();
+    const { clock, timers } = this.#components;
+    const options = () => this.#parts.prepared().options;
+    const blockedKeys = () => queue?.paging.blockedKeys() ?? [];
+    const upkeep = queue && new Upkeep(this.#table, { clock, timers, options, blockedKeys });
+    this.#served = queue && upkeep && { queue, upkeep };
+  }
+
+  /** The items of the whole table, as of the last counts. The window's numbers are newer. */
+  #counts(own: DemandReport["counts"]): DemandReport["counts"] {
+    const { waiting, ended } = this.upkeep ?? {};
+    const { done, dead, cancelled, expired } = ended?.counts ?? own;
+    const { ready = 0, blocked = 0, delayed = 0 } = waiting?.counts ?? {};
+    const open = { ready: Math.max(ready + blocked, own.ready), leased: own.leased };
+    return { ...open, delayed: Math.max(delayed, own.delayed), done, dead, cancelled, expired };
+  }
+
+  /** What replaces the numbers of the window in its report. */
+  report(own: DemandReport): Pick<DemandReport, "counts" | "failing" | "database"> {
+    const nowMs = this.#components.clock.nowMs();
+    const { queue, upkeep } = this.#served ?? {};
+    const counts = this.#counts(own.counts);
+    const retries = new Map(upkeep?.groupsOf("delayed").map(({ code, count }) => [code, count]));
+    const pendingItems = counts.ready + counts.delayed + counts.leased;
+    const countedAtMs = Math.min(upkeep?.waiting?.atMs ?? NaN, upkeep?.ended?.atMs ?? NaN);
+    const database = {
+      problem: this.problem,
+      slowness: upkeep?.slowness,
+      queueId: this.pod.term?.queueId,
+      countsAgeSeconds: Number.isNaN(countedAtMs) ? undefined : (nowMs - countedAtMs) / 1_000,
+    };
+    return { counts, failing: queue?.paging.failing(pendingItems, retries, nowMs), database };
+  }
+
+  /** The same for a snapshot. Only the window knows how many items the limits allow. */
+  snapshot(own: DemandSnapshot): DemandSnapshot {
+    const report = this.report(own);
+    const { ready, delayed, leased } = report.counts;
+    const { maxRunning, rateLimit, paused } = this.#parts.prepared().options;
+    const isLimited = paused || (maxRunning ?? rateLimit) !== undefined;
+    const freeRows = isLimited ? 0 : (this.upkeep?.waiting?.counts.free ?? 0);
+    const runnable = Math.max(freeRows, own.counts.ready - own.blockedItems);
+    return {
+      ...own,
+      ...report,
+      pendingItems: ready + delayed + leased,
+      blockedItems: ready - runnable,
+      totals: { ...own.totals, added: own.totals.added + this.#addedItems },
+    };
+  }
+
+  /** Resolves when no add is pending. */
+  drained(): Promise<void> {
+    return this.#adds.drained();
+  }
+
+  close(): void {
+    this.#adds.close();
+    this.upkeep?.close();
+    for (const resolve of this.#visits.values()) resolve(undefined);
+  }
+
+  async #run(statement: Statement): Promise<void> {
+    const { clock } = this.#components;
+    const startMs = clock.nowMs();
+    const ended = await this.#table.run(statement);
+    if (ended.name === "survey" && ended.result !== undefined) {
+      void this.upkeep?.surveyed(clock.nowMs() - startMs);
+      if (ended.result.lanes.length > 0) this.upkeep?.changed();
+    } else if (statement.name === "write" && statement.rows.length > 0) this.upkeep?.changed();
+    this.#parts.later({ type: "statementEnded", ...ended });
+  }
+
+  #readRequest(json: Uint8Array) {
+    const { resolved, work } = this.#parts.prepared().contract;
+    const read = payloadFromJson(resolved.request, json, "request");
+    if (!read.ok) return { problem: redactedDetail(read.refusal) };
+    return { request: read.value, contractTag: contractTagOf(work) };
+  }
+
+  #away(): Result<never> {
+    return { ok: false, refusal: primaryAway(this.pod.term?.primary.nodeId, this.problem) };
+  }
+
+  #tooManyWatches(): WorkRefusal | undefined {
+    const { watches: value } = this.pod;
+    if (value < maxWatches) return undefined;
+    const detail =
+      `This pod already awaits the outcomes of ${String(value)} items of the Demand, and at most ` +
+      `${String(maxWatches)} are allowed. Add items without waiting for them, or try again later.`;
+    return { code: "TOO_MANY_WAITERS", detail, bound: maxWatches, value, retryAfterMs: 1_000 };
+  }
+}

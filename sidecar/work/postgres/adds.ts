@@ -1,0 +1,201 @@
+/**
+ * Inserts the adds of a sidecar's programs, in order and in batches. Each row has a receipt
+ * (../items/receipts.ts), so a batch whose outcome is unknown is simply sent again.
+ */
+import { randomBytes } from "node:crypto";
+import type { Timers } from "../../../runtime/index.ts";
+import type { Clock } from "../../../runtime/pure/ports.ts";
+import { type ItemState, itemStates } from "../core/item.ts";
+import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
+import type { AddOptions } from "../queue/demand-events.ts";
+import type { DemandTable } from "./demand-table.ts";
+import { DatabaseError } from "./problems.ts";
+import { storable } from "./rows.ts";
+
+const batchLimits = { adds: 1_000, bytes: 8 * 1_048_576 } as const;
+const pendingLimits = { adds: 9_000, bytes: 64 * 1_048_576 } as const;
+
+/** An add that is not committed in this time is refused. */
+const timeoutMs = 20_000;
+const retryMs = 250;
+
+export type Added = WorkResult<{ readonly ticket: string; readonly state: ItemState }>;
+
+export interface RowAdd {
+  readonly request: Uint8Array;
+  readonly options: AddOptions;
+  readonly contractTag: number;
+  /** Only with an idempotency key. */
+  readonly digest: string | undefined;
+}
+
+interface PendingAdd extends RowAdd {
+  readonly receipt: string;
+  readonly timeoutAtMs: number;
+  readonly resolve: (added: Added) => void;
+  /** A statement with it may have been committed. */
+  mayExist: boolean;
+}
+
+interface Inserted {
+  readonly id: number | null;
+  readonly secret: Buffer | null;
+  readonly state: string;
+}
+
+export class Adds {
+  readonly #table: DemandTable;
+  readonly #components: { readonly clock: Clock; readonly timers: Timers };
+  /** Stands in for the producer's id in adds that have none. */
+  readonly #id = randomBytes(9).toString("base64url");
+  /** The oldest first. */
+  readonly #pending = new Set<PendingAdd>();
+  #pendingBytes = 0;
+  #lastNumber = 0;
+  #inserting: Promise<void> | undefined;
+  #lastProblem = "The database has not responded.";
+
+  constructor(table: DemandTable, components: { readonly clock: Clock; readonly timers: Timers }) {
+    this.#table = table;
+    this.#components = components;
+  }
+
+  /** Resolves when no add is pending. */
+  async drained(): Promise<void> {
+    await this.#inserting;
+  }
+
+  /** Never rejects. The caller has validated the add. */
+  add(add: RowAdd): Promise<Added> {
+    const { size } = this.#pending;
+    if (
+      size >= pendingLimits.adds ||
+      this.#pendingBytes + add.request.length > pendingLimits.bytes
+    ) {
+      return Promise.resolve(refused(tooMany(size)));
+    }
+    const {
+      producerId = this.#id,
+      number = (this.#lastNumber +=
+        1),
+      isRepeat = false,
+    } = add.options.origin ?? {};
+    const receipt = `${storable(producerId.toWellFormed())} ${number.toString(36)}`;
+    const timeoutAtMs = this.#components.clock.nowMs() + timeoutMs;
+    return new Promise((resolve) => {
+      this.#pending.add({ ...add, receipt, timeoutAtMs, resolve, mayExist: isRepeat });
+      this.#pendingBytes += add.request.length;
+      this.#inserting ??= this.#insertAll();
+    });
+  }
+
+  /** Refuses the pending adds. */
+  close(): void {
+    for (const it of this.#pending) this.#end(it, refused(away(it, "The sidecar is ending.")));
+  }
+
+  async #insertAll(): Promise<void> {
+    const { clock, timers } = this.#components;
+    await new Promise(setImmediate);
+    let isCareful = false;
+    while (this.#pending.size > 0) {
+      const error = await this.#insert(this.#nextBatch(), isCareful);
+      isCareful = error?.code === "BUSY";
+      if (error === undefined) continue;
+      this.#lastProblem = error.message;
+      for (const it of this.#pending) {
+        const isFinal = error.code === "FULL" || error.code === "SET_UP";
+        if (error.code === "FULL" && !it.mayExist) {
+          this.#end(it, refused({ code: "STORAGE_FULL", detail: error.message }));
+        } else if (isFinal || clock.nowMs() >= it.timeoutAtMs) {
+          this.#end(it, refused(away(it, this.#lastProblem)));
+        }
+      }
+      if (!isCareful) await new Promise<void>((resolve) => void timers.after(retryMs, resolve));
+    }
+    this.#inserting = undefined;
+  }
+
+  #nextBatch(): PendingAdd[] {
+    const batch: PendingAdd[] = [];
+    let bytes = 0;
+    for (const it of this.#pending) {
+      bytes += it.request.length;
+      const isFull = batch.length === batchLimits.adds || bytes > batchLimits.bytes;
+      if (isFull && batch.length > 0) break;
+      batch.push(it);
+    }
+    return batch;
+  }
+
+  async #insert(
+    batch: readonly PendingAdd[],
+    isCareful: boolean,
+  ): Promise<DatabaseError | undefined> {
+    const table = this.#table;
+    let isSent = false;
+    try {
+      const { id } = await table.registration();
+      const requests = Buffer.concat(batch.map(({ request }) => request));
+      isSent = true;
+      const rows = await table.database.adds.query<Inserted>(
+        "select * from spillway.add_all($1, $2, $3, $4)",
+        [id, describe(batch), requests, isCareful],
+      );
+      for (const [index, add] of batch.entries()) this.#end(add, this.#resultOf(rows[index], add));
+      return undefined;
+    } catch (error) {
+      const known =
+        error instanceof DatabaseError ? error : new DatabaseError("AWAY", "It failed.");
+      if (known.code !== "BUSY") table.forgetRegistration();
+      if (isSent && known.code === "AWAY") for (const it of batch) it.mayExist = true;
+      return known;
+    }
+  }
+
+  #resultOf({ id = null, secret = null, state }: Partial<Inserted> = {}, add: PendingAdd): Added {
+    if (state === "conflict") {
+      const detail =
+        "The idempotency key was already used for another request. Use a new key for new work.";
+      const value = add.options.idempotencyKey ?? "";
+      return refused({ code: "IDEMPOTENCY_CONFLICT", detail, value });
+    }
+    if (state === "busy" || id === null || secret === null) {
+      return refused(away(add, "An open transaction has the same key, or has locked the table."));
+    }
+    const { ticket } = this.#table.tickets.nameOf(id, secret);
+    return { ok: true, value: { ticket, state: itemStates.find((it) => it === state) ?? "ready" } };
+  }
+
+  #end(add: PendingAdd, added: Added): void {
+    if (this.#pending.delete(add)) this.#pendingBytes -= add.request.length;
+    add.resolve(added);
+  }
+}
+
+/** The adds without their requests, as `spillway.add_all` takes them. */
+function describe(batch: readonly PendingAdd[]): string {
+  let end = 1;
+  return JSON.stringify(
+    batch.map(({ request: { length }, options, contractTag, receipt, digest }) => {
+      const { origin: _origin, withoutOutcome: _withoutOutcome, ...named } = options;
+      return { ...named, start: (end += length) - length, length, contractTag, receipt, digest };
+    }),
+  );
+}
+
+function away({ mayExist }: PendingAdd, cause: string): WorkRefusal {
+  if (!mayExist) {
+    return { code: "QUEUE_AWAY", detail: `The item was not added. ${cause}`, retryAfterMs: 1_000 };
+  }
+  const detail = `The item may exist. Repeat the add with an idempotency key. ${cause}`;
+  return { code: "QUEUE_AWAY", detail };
+}
+
+function tooMany(size: number): WorkRefusal {
+  const { adds, bytes } = pendingLimits;
+  const detail =
+    `${String(size)} adds of this pod already wait for the database. Allowed are ` +
+    `${String(adds)} adds and ${String(bytes)} bytes. Try again later.`;
+  return { code: "TOO_MANY_WAITERS", detail, bound: adds, value: size, retryAfterMs: 1_000 };
+}

@@ -1,0 +1,132 @@
+import { connect } from "node:net";
+import type { Client, QueryResultRow } from "pg";
+import type { Timers } from "../../../runtime/index.ts";
+import { type AddressFiles, readAddress } from "./address.ts";
+import { DatabaseError, databaseErrorOf } from "./problems.ts";
+
+const connectTimeoutMs = 3_000;
+const idleTimeoutMs = 30_000;
+
+/** Ids and times fit into a number. */
+const bigintType = 20;
+
+/**
+ * One connection, which is opened when it is needed. Its statements run one after the other. Each
+ * is unnamed and leaves no state behind, so PgBouncer's transaction mode works, and a frozen pod
+ * leaves no transaction open.
+ */
+export class Connection {
+  readonly #files: AddressFiles;
+  readonly #timers: Timers;
+  readonly #timeoutMs: number;
+  readonly #onDial: (place: string) => void;
+  #client: Client | undefined;
+  #place = "";
+  #last: Promise<unknown> = Promise.resolve();
+  /** The error that has last ended the connection. */
+  #failure: DatabaseError | undefined;
+  #cancelTimer: () => void = () => undefined;
+  #isClosed = false;
+
+  constructor(
+    files: AddressFiles,
+    timers: Timers,
+    timeoutMs: number,
+    onDial: (place: string) => void,
+  ) {
+    this.#onDial = onDial;
+    this.#files = files;
+    this.#timers = timers;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Host, port and name of the database, once it has been dialled. */
+  get place(): string {
+    return this.#place;
+  }
+
+  /** @throws {DatabaseError}. The statement may still be committed. */
+  query<Row extends QueryResultRow>(text: string, values?: readonly unknown[]): Promise<Row[]> {
+    const earlier = this.#failure;
+    const rows = this.#last.then(() => {
+      // Those that have waited behind a timeout do not each wait for one of their own.
+      if (this.#failure !== undefined && this.#failure !== earlier) throw this.#failure;
+      return this.#run<Row>(text, values && [...values]);
+    });
+    this.#last = rows.catch(() => undefined);
+    return rows;
+  }
+
+  /** Disconnects unless it leads to this place. */
+  moveTo(place: string): void {
+    if (place !== this.#place) this.#disconnect();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#disconnect();
+  }
+
+  async #run<Row extends QueryResultRow>(text: string, values?: unknown[]): Promise<Row[]> {
+    this.#cancelTimer();
+    try {
+      const client = this.#client ?? (await this.#connect());
+      return (await client.query<Row>(text, values)).rows;
+    } catch (cause) {
+      const error = databaseErrorOf(cause, this.#place);
+      if (error.code === "FENCED" || error.code === "BUSY") throw error;
+      if (this.#client !== undefined && /read timeout/.test(String(cause))) cancel(this.#client);
+      this.#disconnect();
+      this.#failure = error;
+      throw error;
+    } finally {
+      if (this.#client !== undefined) {
+        this.#cancelTimer = this.#timers.after(idleTimeoutMs, () => this.#disconnect());
+      }
+    }
+  }
+
+  async #connect(): Promise<Client> {
+    const { config, place } = readAddress(this.#files);
+    this.#place = place;
+    this.#onDial(place);
+    // A sidecar without such a Demand never loads the driver.
+    const { default: pg } = await import("pg");
+    if (this.#isClosed) throw new DatabaseError("AWAY", "The sidecar is shutting down.");
+    const client = new pg.Client({
+      ...config,
+      connectionTimeoutMillis: connectTimeoutMs,
+      query_timeout: this.#timeoutMs,
+    });
+    client.setTypeParser(bigintType, Number);
+    client.on("error", () => {
+      if (this.#client === client) this.#disconnect();
+    });
+    this.#client = client;
+    await client.connect();
+    return client;
+  }
+
+  #disconnect(): void {
+    this.#cancelTimer();
+    const client = this.#client;
+    this.#client = undefined;
+    client?.end().catch(() => undefined);
+    // A server that hangs would never confirm the end.
+    client?.connection.stream.destroy();
+  }
+}
+
+/**
+ * A server that waits for a lock or a replica does not notice that its client has gone, so each
+ * timeout would use up one of its connections. Source: "CancelRequest" in PostgreSQL's protocol.
+ */
+function cancel(client: Client): void {
+  const { host, port } = client;
+  const message = Buffer.alloc(16);
+  const own = ["processID", "secretKey"].map((name) => Number(Reflect.get(client, name)));
+  for (const [at, value] of [16, 80_877_102, ...own].entries()) message.writeInt32BE(value, 4 * at);
+  const socket = host.startsWith("/") ? connect(`${host}/.s.PGSQL.${port}`) : connect(port, host);
+  socket.on("error", () => undefined).setTimeout(connectTimeoutMs, () => socket.destroy());
+  socket.unref().resume().write(message);
+}

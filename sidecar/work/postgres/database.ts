@@ -1,0 +1,154 @@
+/** The one database of a pod. It has four connections, so that no kind of work holds up another. */
+import type { Timers } from "../../../runtime/index.ts";
+import type { ResultOf } from "../window/index.ts";
+import type { AddressFiles } from "./address.ts";
+import { Connection } from "./connection.ts";
+import { applySchema, DatabaseError } from "./problems.ts";
+import { schemaVersion } from "./schema.ts";
+
+const timeoutMs = 10_000;
+/** A count reads every row of its states. */
+const upkeepTimeoutMs = 120_000;
+
+const oldestServer = 15;
+
+/** What a Demand's row says. */
+export interface Registration {
+  readonly id: number;
+  readonly queueId: number;
+}
+
+/** The row of a term. `term` is 0 if there is none that may go on. */
+interface Claimed {
+  readonly term: number;
+  readonly node: string;
+  readonly incarnation: number;
+  readonly remainingMs: number;
+}
+
+interface Server {
+  readonly release: number;
+  readonly encoding: string;
+  readonly isolation: string;
+  readonly version: number;
+}
+
+export class Database {
+  /** An open transaction of the application may hold the key of an add. */
+  readonly adds: Connection;
+  /** For terms, loads and writes. */
+  readonly rows: Connection;
+  /** For counts, lists and retention. */
+  readonly upkeep: Connection;
+  readonly claims: Batches<Claimed | null>;
+  readonly surveys: Batches<ResultOf<"survey">>;
+  readonly #polls: Connection;
+  readonly #owner: string;
+
+  /** @param owner the namespace or project. The Demands of another owner are refused. */
+  constructor(files: AddressFiles, owner: string, timers: Timers) {
+    this.#owner = owner;
+    // When one connection finds a new address, the others must not stay with the old server.
+    const moveAll = (place: string): void => this.#all.forEach((it) => it.moveTo(place));
+    this.adds = new Connection(files, timers, timeoutMs, moveAll);
+    this.rows = new Connection(files, timers, timeoutMs, moveAll);
+    this.#polls = new Connection(files, timers, timeoutMs, moveAll);
+    this.upkeep = new Connection(files, timers, upkeepTimeoutMs, moveAll);
+    this.claims = new Batches(
+      this.rows,
+      `select spillway.claim(id, node, incarnation, term, "waitMs") as result from
+        jsonb_to_recordset($1) as c (id int, node text, incarnation int8, term int8, "waitMs" float8)`,
+    );
+    this.surveys = new Batches(
+      this.#polls,
+      `select spillway.survey(id, cursors, most) as result
+        from jsonb_to_recordset($1) as s (id int, cursors jsonb, most int)`,
+    );
+  }
+
+  /**
+   * Checks the server and its schema, and registers a Demand.
+   * @throws {DatabaseError}
+   */
+  async register(demand: string, deadlineMs: number | undefined): Promise<Registration> {
+    const [server] = await this.rows.query<Server>(
+      `select current_setting('server_version_num')::int / 10000 as release,
+        current_setting('server_encoding') as encoding,
+        current_setting('transaction_isolation') as isolation, spillway.version()`,
+    );
+    const problem = server && serverProblem(server);
+    if (problem !== undefined) throw this.#setUp(problem);
+    const [row] = await this.rows.query<{ id: number; owner: string; queue_id: number }>(
+      "select * from spillway.register($1, $2, $3)",
+      [demand, this.#owner, deadlineMs],
+    );
+    if (row?.owner === this.#owner) return { id: row.id, queueId: row.queue_id };
+    throw this.#setUp(
+      `has the Demand ${demand} of ${row?.owner ?? "another owner"}, and this is ${this.#owner}. ` +
+        "Use another database, or change `owner` in the table spillway.demands",
+    );
+  }
+
+  close(): void {
+    for (const it of this.#all) it.close();
+  }
+
+  get #all(): Connection[] {
+    return [this.adds, this.rows, this.#polls, this.upkeep];
+  }
+
+  #setUp(clause: string): DatabaseError {
+    return new DatabaseError("SET_UP", `The database ${this.rows.place} ${clause}.`);
+  }
+}
+
+function serverProblem({ release, encoding, isolation, version }: Server): string | undefined {
+  if (release < oldestServer) return `runs PostgreSQL ${release}. Use ${oldestServer} or later`;
+  if (encoding !== "UTF8") return `has the encoding ${encoding}. Use one with UTF8`;
+  if (isolation !== "read committed") {
+    const remedy = "alter role USER set default_transaction_isolation = 'read committed'";
+    return `begins transactions as ${isolation}. Run \`${remedy}\` for the sidecars' user`;
+  }
+  if (version === schemaVersion || version === schemaVersion + 1) return undefined;
+  const remedy =
+    version > schemaVersion
+      ? "Upgrade Spillway"
+      : applySchema.replace("schema", `schema --from ${version}`);
+  return `has version ${version} of the schema, and this sidecar needs ${schemaVersion}. ${remedy}`;
+}
+
+/** Runs the same function for all Demands that ask for it in one tick, in one statement. */
+class Batches<Result> {
+  readonly #connection: Connection;
+  readonly #text: string;
+  #next:
+    | {
+        readonly calls: { readonly id: number }[];
+        readonly results: Promise<Map<object, Result | undefined>>;
+      }
+    | undefined;
+
+  /** @param text takes the calls as JSON, and returns a `result` for each. */
+  constructor(connection: Connection, text: string) {
+    this.#connection = connection;
+    this.#text = text;
+  }
+
+  /** @throws {DatabaseError} */
+  async call(call: { readonly id: number } & Record<string, unknown>): Promise<Result | undefined> {
+    const calls: { readonly id: number }[] = [];
+    this.#next ??= { calls, results: new Promise(setImmediate).then(() => this.#run(calls)) };
+    this.#next.calls.push(call);
+    return (await this.#next.results).get(call);
+  }
+
+  async #run(calls: { readonly id: number }[]): Promise<Map<object, Result | undefined>> {
+    this.#next = undefined;
+    // Pods that lock terms in the same order cannot deadlock.
+    calls.sort((one, other) => one.id - other.id);
+    const rows = await this.#connection.query<{ result: Result }>(this.#text, [
+      JSON.stringify(calls),
+    ]);
+    return new Map(calls.map((call, index) => [call, rows[index]?.result]));
+  }
+}

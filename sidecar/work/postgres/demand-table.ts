@@ -1,0 +1,198 @@
+/** The rows of one Demand: its registration, and the statements of its window. */
+import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import type { Logger } from "../../../runtime/index.ts";
+import type { Clock } from "../../../runtime/pure/ports.ts";
+import type { Member } from "../../terms/queue-term.ts";
+import {
+  type EndedStatement,
+  type Lane,
+  pageLanes,
+  recentOutcomes,
+  type ResultOf,
+  type Row,
+  type RowName,
+  type Statement,
+  type StatementName,
+} from "../window/index.ts";
+import type { Database, Registration } from "./database.ts";
+import { DatabaseError } from "./problems.ts";
+import {
+  columnNames,
+  type Columns,
+  type RequestReader,
+  rowOf,
+  RowTickets,
+  writeArguments,
+} from "./rows.ts";
+
+const maxOutcomeBytes = 16 * 1_048_576;
+
+/** A statement that still fails does so again within this time. */
+const problemShownMs = 15_000;
+
+/** The id of a spare row, and its secret in hex. */
+type Spare = readonly [number, string];
+
+interface Started {
+  readonly spareRows: readonly Spare[];
+  readonly states: readonly { sequence: number; ageMs: number; record: string }[];
+}
+
+interface Written {
+  readonly spareRows?: readonly Spare[];
+  readonly freed?: readonly Lane[] | null;
+}
+
+export interface DemandTableComponents {
+  readonly database: Database;
+  readonly self: Member;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly readRequest: RequestReader;
+  /** The Demand's current `queue.deadline`. */
+  readonly deadlineMs: () => number | undefined;
+}
+
+export class DemandTable {
+  readonly name: string;
+  readonly database: Database;
+  readonly tickets: RowTickets;
+  readonly #components: DemandTableComponents;
+  #registration:
+    | { readonly deadlineMs: number | undefined; readonly row: Promise<Registration> }
+    | undefined;
+  /** The error of each kind of statement whose last run has failed. */
+  readonly #errors = new Map<StatementName, { readonly message: string; readonly atMs: number }>();
+  #loggedProblem: string | undefined;
+
+  constructor(name: string, components: DemandTableComponents) {
+    this.name = name;
+    this.database = components.database;
+    this.tickets = new RowTickets(name);
+    this.#components = components;
+  }
+
+  /** Why this pod cannot use the database, as a sentence. */
+  get problem(): string | undefined {
+    const sinceMs = this.#components.clock.nowMs() - problemShownMs;
+    return [...this.#errors.values()].find(({ atMs }) => atMs > sinceMs)?.message;
+  }
+
+  /**
+   * Registers the Demand, unless that is done. It is repeated after each failure, because the
+   * database may be another one then.
+   * @throws {DatabaseError}
+   */
+  async registration(): Promise<Registration> {
+    const deadlineMs = this.#components.deadlineMs();
+    if (this.#registration === undefined || this.#registration.deadlineMs !== deadlineMs) {
+      const row = this.database.register(this.name, deadlineMs);
+      this.#registration = { deadlineMs, row };
+      row.catch(() => this.forgetRegistration());
+    }
+    return this.#registration.row;
+  }
+
+  forgetRegistration(): void {
+    this.#registration = undefined;
+  }
+
+  /** Never rejects. */
+  async run<Name extends StatementName>(statement: Statement<Name>): Promise<EndedStatement<Name>> {
+    const { name } = statement;
+    try {
+      const result = await this.#statements[name](statement, await this.registration());
+      this.#note(name, undefined);
+      return { name, statement, result };
+    } catch (error) {
+      if (error instanceof DatabaseError) this.#note(name, error);
+      else this.#components.logger.error({ err: error, demand: this.name }, "a statement failed");
+      return { name, statement, result: undefined };
+    }
+  }
+
+  readonly #statements: {
+    [Name in StatementName]: (it: Statement<Name>, row: Registration) => Promise<ResultOf<Name>>;
+  } = {
+    claim: (statement, row) => this.#claim(statement, row),
+    resign: ({ term }, { id }) =>
+      this.database.rows.query("select spillway.resign($1, $2)", [id, term]),
+    start: async ({ term, spareRows }, { id }) => {
+      const started = await this.#value<Started>("start", [id, term, spareRows]);
+      const rows = await this.#rows("start_rows", [id, recentOutcomes, maxOutcomeBytes]);
+      const states = (started?.states ?? []).map(({ record, ...state }) => ({
+        ...state,
+        record: itemCodec.decode(Buffer.from(record, "base64")),
+      }));
+      return { rows, states, spareRows: this.#namesOf(started?.spareRows) };
+    },
+    load: async ({ term, lanes, knownIds, maxBytes }, { id }) => {
+      const columns = (["priority", "key", "fromUs", "count"] as const).map((column) =>
+        lanes.map((lane) => lane[column]),
+      );
+      const known = `{${knownIds.join(",")}}`;
+      return { rows: await this.#rows("load", [id, term, ...columns, known, maxBytes]) };
+    },
+    fetch: async ({ ids, watchedIds, maxBytes }, { id }) => ({
+      rows: await this.#rows("fetch", [id, ids, watchedIds, maxBytes]),
+    }),
+    write: async (write, { id }) => {
+      const written = await this.#value<Written>("write", [
+        id,
+        write.term,
+        ...writeArguments(write),
+      ]);
+      return { freed: written?.freed ?? [], spareRows: this.#namesOf(written?.spareRows) };
+    },
+    survey: async ({ cursors }, { id }) => {
+      const found = await this.database.surveys.call({ id, cursors, most: pageLanes });
+      return found ?? { lanes: [], overdueIds: [], hasMoreDue: false };
+    },
+  };
+
+  async #claim({ term, waitMs }: Statement<"claim">, { id, queueId }: Registration) {
+    const { nodeId: node, incarnation } = this.#components.self;
+    const row = await this.database.claims.call({ id, node, incarnation, term, waitMs });
+    // The Demand was dropped. Registering it again begins another queue.
+    if (!row) this.forgetRegistration();
+    if (!row || row.term === 0) return { term: undefined, remainingMs: 0 };
+    const primary = { nodeId: row.node, incarnation: row.incarnation };
+    const number = row.term;
+    const current = { number, queueId, primary, primarySince: number, backup: undefined };
+    return { term: current, remainingMs: row.remainingMs };
+  }
+
+  async #value<Value>(name: string, values: readonly unknown[]): Promise<Value | undefined> {
+    const text = `select ${callOf(name, values)} as value`;
+    return (await this.database.rows.query<{ value: Value }>(text, values))[0]?.value;
+  }
+
+  async #rows(name: string, values: readonly unknown[]): Promise<Row[]> {
+    const text = `select ${columnNames} from ${callOf(name, values)}`;
+    const rows = await this.database.rows.query<Columns>(text, values);
+    return rows.map((it) => rowOf(it, this.tickets, this.#components.readRequest));
+  }
+
+  #namesOf(spares: readonly Spare[] = []): RowName[] {
+    return spares.map(([id, secret]) => this.tickets.nameOf(id, Buffer.from(secret, "hex")));
+  }
+
+  #note(name: StatementName, error: DatabaseError | undefined): void {
+    const { logger, clock } = this.#components;
+    // Whatever has failed in an outage, a claim was among it.
+    if (error === undefined && name === "claim" && this.#errors.has(name)) this.#errors.clear();
+    if (error === undefined || error.code === "FENCED") this.#errors.delete(name);
+    else this.#errors.set(name, { message: error.message, atMs: clock.nowMs() });
+    if (error !== undefined) this.forgetRegistration();
+    const { problem: reason, name: demand } = this;
+    if (reason === this.#loggedProblem) return;
+    this.#loggedProblem = reason;
+    if (reason === undefined) logger.info({ demand }, "the database can be used again");
+    else logger.error({ demand, reason }, "the database cannot be used");
+  }
+}
+
+/** The call of a function of the schema, with one parameter for each value. */
+export function callOf(name: string, values: readonly unknown[]): string {
+  return `spillway.${name}(${values.map((_, index) => `$${String(index + 1)}`).join(", ")})`;
+}

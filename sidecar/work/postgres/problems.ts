@@ -1,0 +1,66 @@
+/** Turns the errors of a database into one sentence with the remedy. None has the password. */
+import { CodedError } from "../../../runtime/pure/coded-error.ts";
+
+/** `FENCED` is no fault: another pod has the term. `BUSY`: a lock was not granted in time. */
+export class DatabaseError extends CodedError<"AWAY" | "SET_UP" | "FULL" | "FENCED" | "BUSY"> {}
+
+export const applySchema = "Run `spillway postgres schema | psql` on it";
+
+const certificateCodes = /CERT|SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/;
+
+/** Source: appendix A of PostgreSQL's manual. */
+const bySqlState: readonly (readonly [RegExp, DatabaseError["code"], string])[] = [
+  [/^SW001$/, "FENCED", "has ended the term"],
+  [/^(55P03|40P01)$/, "BUSY", "has not granted a lock in time. Look for a long transaction"],
+  [/^28P01$/, "SET_UP", "refuses the password. Correct it in the address"],
+  [
+    /^28000$/,
+    "SET_UP",
+    "refuses this user from this host. Check the user, sslmode and pg_hba.conf",
+  ],
+  [/^3D000$/, "SET_UP", "has no database of this name. Correct the address"],
+  [/^(3F000|42883)$/, "SET_UP", `lacks the schema spillway, or a part of it. ${applySchema}`],
+  [
+    /^42501$/,
+    "SET_UP",
+    "does not let this user use the schema spillway. Run " +
+      "`spillway postgres schema --from 1 --sidecar-role USER | psql` as its owner",
+  ],
+  [/^25006$/, "AWAY", "is read-only. Use the address of the primary server"],
+  [/^53100$/, "FULL", "has a full disk. Free some space, or make the disk larger"],
+  [/^53300$/, "AWAY", "has no free connection. Raise max_connections, or use PgBouncer"],
+  [/^(57P0\d|08...)$/, "AWAY", "is starting, stopping or has dropped the connection. Check it"],
+];
+
+/** PgBouncer has one code for all its refusals. */
+function codeOf(given: string, message: string): string {
+  if (given !== "08P01") return given;
+  if (message.includes("authentication failed")) return "28P01";
+  return message.includes("no such database") ? "3D000" : given;
+}
+
+/** @param place host, port and name of the database. */
+export function databaseErrorOf(error: unknown, place: string): DatabaseError {
+  if (error instanceof DatabaseError) return error;
+  const message = error instanceof Error ? error.message : "";
+  const code = codeOf(String(Reflect.get(Object(error), "code") ?? ""), message);
+  const about = (kind: DatabaseError["code"], clause: string) =>
+    new DatabaseError(kind, `The database ${place} ${clause}.`);
+  const known = bySqlState.find(([pattern]) => pattern.test(code));
+  if (known !== undefined) return about(known[1], known[2]);
+  if (certificateCodes.test(code)) {
+    const remedy = "Give the certificate of its CA as ca.crt, and use the name that it certifies";
+    return about("SET_UP", `has a certificate that cannot be verified (${code}). ${remedy}`);
+  }
+  if (message.includes("does not support SSL")) {
+    return about("SET_UP", "has no TLS. Turn it on, or end the address with ?sslmode=disable");
+  }
+  if (message.includes("password"))
+    return about("SET_UP", "wants a password. Add it to the address");
+  // The message of a server may quote a payload.
+  if (/^[0-9A-Z]{5}$/.test(code) && !code.startsWith("E")) {
+    return about("AWAY", `has refused a statement with SQLSTATE ${code}. Its log says why`);
+  }
+  const cause = code || (/timeout/i.test(message) ? "timeout" : "the connection has ended");
+  return about("AWAY", `cannot be reached (${cause}). Check that it runs, and its address`);
+}

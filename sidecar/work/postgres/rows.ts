@@ -1,0 +1,173 @@
+/** Converts between the columns of sql/window.sql and the rows and changes of a window. */
+import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { blankRecord } from "../items/state-records.ts";
+import { type Row, rowIdOf, type RowName, rowTickets, type Statement } from "../window/index.ts";
+
+/** The columns of the view `loaded` that a sidecar reads. */
+export interface Columns {
+  readonly id: number;
+  readonly secret: Buffer;
+  readonly state: Row["state"];
+  readonly priority: number;
+  readonly fairness_key: string;
+  readonly ready_us: number;
+  readonly has_item: boolean;
+  readonly age_ms: number;
+  readonly ready_in_ms: number;
+  readonly due_in_ms: number | null;
+  readonly deadline_in_ms: number | null;
+  readonly run_at_ms: number | null;
+  readonly sequence: number | null;
+  readonly contract_tag: number | null;
+  readonly ordering_key: string | null;
+  readonly idempotency_key: string | null;
+  readonly traceparent: string | null;
+  readonly request: Buffer | null;
+  readonly record: Buffer | null;
+}
+
+export const columnNames =
+  "id, secret, state, priority, fairness_key, ready_us, has_item, age_ms, ready_in_ms, due_in_ms, " +
+  "deadline_in_ms, run_at_ms, sequence, contract_tag, ordering_key, idempotency_key, traceparent, " +
+  "request, record";
+
+/** Encodes JSON by the Demand's contract. `problem` must not show the payload. */
+export type RequestReader = (
+  json: Uint8Array,
+) => { readonly request: Uint8Array; readonly contractTag: number } | { readonly problem: string };
+
+const noBytes = new Uint8Array(0);
+const secretBytes = 8;
+
+/** Makes the same tickets as `spillway.ticket`. */
+export class RowTickets {
+  readonly #bytes: Buffer;
+  readonly #idAt: number;
+
+  constructor(demand: string) {
+    const { issuer } = rowTickets;
+    const head = [0x2a, demand.length, ...Buffer.from(demand), 0x0a, issuer.length];
+    head.push(...Buffer.from(issuer), 0x10, 1, 0x18);
+    this.#idAt = head.length;
+    this.#bytes = Buffer.from([...head, 0, 0, 0, 0, 0, 0, 1, 0x21, ...Buffer.alloc(secretBytes)]);
+  }
+
+  nameOf(id: number, secret: Uint8Array): RowName {
+    const bytes = this.#bytes;
+    for (let at = 0, rest = id; at < 6; at += 1, rest = Math.floor(rest / 128)) {
+      bytes[this.#idAt + at] = (rest % 128) | 128;
+    }
+    bytes.set(secret, bytes.length - secretBytes);
+    return { id, ticket: bytes.toString("base64url") };
+  }
+}
+
+export function rowOf(columns: Columns, tickets: RowTickets, readRequest: RequestReader): Row {
+  const { state, priority, fairness_key: key, ready_us: fromUs, request, contract_tag } = columns;
+  const { id, ticket } = tickets.nameOf(columns.id, columns.secret);
+  if (!columns.has_item) return { id, ticket, state, priority, key, fromUs, item: undefined };
+  const record = recordOf(columns);
+  record.ticket = ticket;
+  let problem: string | undefined;
+  if (request !== null) {
+    const read =
+      contract_tag === null ? readRequest(request) : { request, contractTag: contract_tag };
+    if ("problem" in read) [problem, record.request] = [read.problem, request];
+    else Object.assign(record, read);
+    // A small buffer is a slice of Node's pool, and would keep all the garbage around it alive.
+    if (record.request.length < Buffer.poolSize) record.request = new Uint8Array(record.request);
+  }
+  const item = { record, ageMs: columns.age_ms, sequence: columns.sequence ?? 0, problem };
+  return { id, ticket, state, priority, key, fromUs, item };
+}
+
+/** The columns have the last word on the times, because surveys act on them. */
+function recordOf(columns: Columns): ItemRecord {
+  const record = columns.record === null ? newRecord(columns) : itemCodec.decode(columns.record);
+  record.readyInMs = columns.due_in_ms ?? 0;
+  record.deadlineInMs = columns.deadline_in_ms ?? undefined;
+  // These count within one queue, which is another at each load.
+  record.position = 0;
+  record.outcomeNumber = undefined;
+  return record;
+}
+
+function newRecord(columns: Columns): ItemRecord {
+  const record = blankRecord("", "ready");
+  record.run = 1;
+  record.priority = columns.priority;
+  record.readyMsAgo = -columns.ready_in_ms;
+  record.lifetimeMs = columns.deadline_in_ms ?? undefined;
+  record.scheduleEpochMs = columns.run_at_ms === null ? undefined : Math.round(columns.run_at_ms);
+  record.fairnessKey = columns.fairness_key || undefined;
+  record.orderingKey = columns.ordering_key ?? undefined;
+  record.idempotencyKey = columns.idempotency_key ?? undefined;
+  record.traceparent = columns.traceparent ?? "";
+  return record;
+}
+
+/** The arguments of `spillway.write` that follow the term. */
+export function writeArguments(write: Statement<"write">): unknown[] {
+  const changes = write.rows.flatMap(({ record, ...change }) =>
+    record === undefined ? [] : { ...change, record, bytes: encodeRecord(record) },
+  );
+  let end = 1;
+  const column = (of: (change: (typeof changes)[number]) => number | string): string =>
+    `{${changes.map(of).join(",")}}`;
+  // `unnest` fills an array that is too short with nulls.
+  const sparse = (of: (change: (typeof changes)[number]) => number | string | undefined) => {
+    const values = changes.map(of);
+    return values.slice(0, values.findLastIndex((it) => it !== undefined) + 1);
+  };
+  return [
+    column(({ id }) => id),
+    column(({ record }) => record.state),
+    column(({ sequence }) => sequence),
+    column(({ bytes }) => (end += bytes.length) - bytes.length),
+    column(({ bytes }) => bytes.length),
+    Buffer.concat(changes.map(({ bytes }) => bytes)),
+    sparse(({ record }) => (record.state === "delayed" ? record.readyInMs : undefined)),
+    sparse(({ record, isRedriven }) => (isRedriven ? record.deadlineInMs : undefined)),
+    sparse(({ isRedriven, isHeld }) => (isRedriven ? "redriven" : isHeld ? "held" : undefined)),
+    sparse(({ failure }) => failure && storable(failure.code)),
+    sparse(({ failure }) => failure?.pattern && storable(failure.pattern)),
+    rareChanges(write),
+  ];
+}
+
+/** The record of an item in a final state has the start of its request, and the row has none. */
+function encodeRecord(record: ItemRecord): Uint8Array {
+  const hasExcerpt = record.outcome !== undefined && record.state !== "dead";
+  return itemCodec.encode({
+    ...record,
+    ticket: "",
+    request: hasExcerpt ? record.request : noBytes,
+  });
+}
+
+function rareChanges({ rows, states }: Statement<"write">): string | undefined {
+  const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
+  const deleted = rows.flatMap(({ id, record }) => (record === undefined ? id : []));
+  const added = rows.flatMap(({ id, record, isNew }) => {
+    if (!isNew || record === undefined) return [];
+    const { ticket, priority, scheduleEpochMs: runAtEpochMs, deadlineInMs: deadlineMs } = record;
+    const secret = Buffer.from(ticket, "base64url").subarray(-secretBytes).toString("hex");
+    return { id, secret, priority, runAtEpochMs, deadlineMs, request: base64(record.request) };
+  });
+  if (deleted.length + added.length + states.length === 0) return undefined;
+  return JSON.stringify({
+    added,
+    deleted,
+    states: states.map(({ sequence, record }) => ({
+      sequence,
+      item: record && rowIdOf(record.receiptFor),
+      record: record && base64(itemCodec.encode(record)),
+    })),
+  });
+}
+
+/** A worker's text may have a NUL, which PostgreSQL refuses. */
+export function storable(text: string): string {
+  return text.replaceAll("\0", "\ufffd");
+}

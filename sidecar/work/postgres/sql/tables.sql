@@ -1,0 +1,80 @@
+-- Spillway's queues. Only the function spillway.add is public: the rest may change in any release.
+create schema spillway;
+
+-- The open states come first. A `dropped` row has only its keys left.
+create type spillway.state as enum
+  ('ready', 'delayed', 'blocked', 'leased', 'done', 'dead', 'cancelled', 'expired', 'dropped');
+
+create sequence spillway.ids;
+
+-- An id is random, so that it names no other Demand when a sidecar's address is changed.
+create table spillway.demands (
+  id int primary key default floor(random() * 2147483647),
+  name text not null unique,
+  owner text not null,
+  queue_id bigint not null,
+  default_deadline interval
+);
+
+-- This is apart from `demands`, so that an add never reads a row that changes every second.
+create table spillway.terms (
+  demand int primary key references spillway.demands on delete cascade,
+  term bigint not null default 0,
+  node text,
+  incarnation bigint,
+  expires_at timestamptz not null default 'epoch',
+  server_start timestamptz
+) with (fillfactor = 10);
+
+-- Holds and schedules. `item` is the last one that a schedule has added.
+create table spillway.records (
+  demand int references spillway.demands on delete cascade,
+  sequence bigint,
+  recorded_at timestamptz not null,
+  item bigint,
+  record bytea not null,
+  primary key (demand, sequence)
+);
+
+-- There is no foreign key, because each add would lock its Demand's row.
+create table spillway.items (
+  id bigint primary key,
+  position bigint, -- within its ordering key
+  sequence bigint, -- the primary's number for it, at the last change
+  ready_at timestamptz not null,
+  state_at timestamptz, -- delayed: when it is due. dropped: when it is deleted. Else its last change
+  recorded_at timestamptz not null, -- the durations in `record` count from this time
+  deadline_at timestamptz,
+  run_at timestamptz,
+  demand int not null,
+  state spillway.state not null,
+  contract_tag int, -- null if the request is JSON that no sidecar has checked
+  priority smallint not null check (priority between 0 and 9),
+  secret bytea not null,
+  fairness_key text collate "C" not null,
+  ordering_key text collate "C",
+  idempotency_key text collate "C",
+  digest text,
+  receipt text collate "C", -- the producer and the number of a sidecar's add
+  traceparent text,
+  code text collate "C", -- of its failure, or with a `pattern` of that failure's message group
+  pattern text,
+  request bytea check (octet_length(request) <= 16646144),
+  record bytea -- a spillway.queues.v1.Item. Null until the first change
+) with (
+  autovacuum_vacuum_scale_factor = 0.02,
+  autovacuum_vacuum_threshold = 20000,
+  vacuum_index_cleanup = on,
+  vacuum_truncate = off
+);
+
+create index by_lane on spillway.items (demand, priority, fairness_key, ready_at, id)
+  where state = 'ready';
+create index by_state on spillway.items (demand, state, state_at) where state <> 'ready';
+create index by_order on spillway.items (demand, ordering_key, position)
+  where ordering_key is not null and state < 'done';
+create index by_deadline on spillway.items (demand, deadline_at)
+  where deadline_at is not null and state < 'leased';
+create unique index by_key on spillway.items (demand, idempotency_key)
+  where idempotency_key is not null;
+create unique index by_receipt on spillway.items (demand, receipt) where receipt is not null;

@@ -1,0 +1,90 @@
+
+create function spillway.version() returns int language sql return 1;
+
+create function spillway.ms(count float8) returns interval language sql immutable
+return count * interval '1 ms';
+
+create function spillway.in_ms(length interval) returns float8 language sql immutable
+return date_part('epoch', length) * 1000;
+
+create function spillway.to_us(at timestamptz) returns bigint language sql stable
+return round(date_part('epoch', at) * 1000000);
+
+create function spillway.from_us(us bigint) returns timestamptz language sql stable
+return timestamptz 'epoch' + us * interval '1 microsecond';
+
+-- A sidecar acts on a commit, so a crash of the server must not undo it.
+create function spillway.commit_durably() returns void language sql
+begin atomic
+  select set_config('synchronous_commit', 'local', true)
+  where current_setting('synchronous_commit') = 'off';
+end;
+
+-- The first caller becomes the owner of the Demand. Returns its row, whoever owns it.
+create function spillway.register(demand text, caller text, deadline_ms float8)
+returns spillway.demands language plpgsql as $$
+declare
+  known spillway.demands;
+begin
+  perform spillway.commit_durably();
+  insert into spillway.demands (name, owner, queue_id)
+    select demand, caller, spillway.to_us(clock_timestamp()) / 1000
+    where not exists (select from spillway.demands where name = demand)
+    on conflict do nothing returning * into known;
+  if found then insert into spillway.terms values (known.id); end if;
+  update spillway.demands set default_deadline = spillway.ms(deadline_ms)
+    where name = demand and owner = caller
+      and default_deadline is distinct from spillway.ms(deadline_ms);
+  select * into strict known from spillway.demands where name = demand;
+  return known;
+end $$;
+
+-- Renews the term `held`. With 0, it takes the term if that expired `wait_ms` ago, or is the node's
+-- own. A number is at least the time in ms, because a restored database forgets some.
+-- Returns the term as it is then, or null if the Demand is not registered.
+create function spillway.claim(d int, who text, inc bigint, held bigint, wait_ms float8)
+returns jsonb language plpgsql as $$
+declare
+  t spillway.terms;
+begin
+  perform spillway.commit_durably();
+  update spillway.terms set
+    term = case when held > 0 then term
+      else greatest(term + 1, spillway.to_us(clock_timestamp()) / 1000) end,
+    node = who, incarnation = inc, server_start = pg_postmaster_start_time(),
+    expires_at = clock_timestamp() + interval '5 s'
+  where demand = d and case when held > 0
+    then term = held and server_start = pg_postmaster_start_time()
+    else expires_at + spillway.ms(wait_ms) < clock_timestamp() or (node = who and incarnation <= inc)
+  end
+  returning * into t;
+  if not found then
+    select * into t from spillway.terms where demand = d;
+    if not found then return null; end if;
+    -- The server has restarted, and may have lost commits of this term.
+    if t.term = held then t.term := 0; end if;
+  end if;
+  return jsonb_build_object('term', t.term, 'node', t.node, 'incarnation', t.incarnation,
+    'remainingMs', spillway.in_ms(t.expires_at - clock_timestamp()));
+end $$;
+
+create function spillway.resign(d int, held bigint) returns void language sql
+begin atomic
+  update spillway.terms set expires_at = clock_timestamp() where demand = d and term = held;
+end;
+
+-- Fails unless `held` is the term, on the server that has granted it. With `locks`, no other term
+-- can begin before the transaction has ended.
+create function spillway.fence(d int, held bigint, locks boolean) returns void
+language plpgsql as $$
+begin
+  if locks then
+    perform spillway.commit_durably();
+    perform from spillway.terms
+      where demand = d and term = held and server_start = pg_postmaster_start_time() for share;
+  else
+    perform from spillway.terms
+      where demand = d and term = held and server_start = pg_postmaster_start_time();
+  end if;
+  if not found then raise 'the term has ended' using errcode = 'SW001'; end if;
+end $$;

@@ -1,0 +1,260 @@
+
+-- The statements of a primary. sidecar/work/window/table.ts says what each does.
+
+-- A row as a primary reads it. Its durations count from `age_ms` ago. A volatile function such as
+-- clock_timestamp() would keep the planner from using the order of an index through this view.
+create view spillway.loaded as select
+  id, demand, secret, state, priority, fairness_key, ordering_key, position, ready_at, state_at,
+  true as has_item,
+  coalesce(octet_length(request), 0) + coalesce(octet_length(record), 0) as size,
+  spillway.to_us(ready_at) as ready_us,
+  spillway.in_ms(statement_timestamp() - recorded_at) as age_ms,
+  spillway.in_ms(ready_at - recorded_at) as ready_in_ms,
+  case when state = 'delayed' then spillway.in_ms(state_at - recorded_at) end as due_in_ms,
+  spillway.in_ms(deadline_at - recorded_at) as deadline_in_ms,
+  date_part('epoch', run_at) * 1000 as run_at_ms,
+  sequence, contract_tag, idempotency_key, traceparent, request, record
+from spillway.items;
+
+create function spillway.without_item(r spillway.loaded) returns spillway.loaded
+language plpgsql as $$
+begin
+  r.has_item := false;
+  r.request := null;
+  r.record := null;
+  return r;
+end $$;
+
+create function spillway.spare_rows(count int) returns jsonb language sql
+return (select coalesce(jsonb_agg(jsonb_build_array(
+  nextval('spillway.ids'), encode(spillway.new_secret(), 'hex'))), '[]')
+  from generate_series(1, count));
+
+-- The holds and schedules, and spare ids.
+create function spillway.start(d int, held bigint, spare int) returns jsonb language plpgsql as $$
+begin
+  perform spillway.fence(d, held, true);
+  return jsonb_build_object('spareRows', spillway.spare_rows(spare), 'states', (
+    select coalesce(jsonb_agg(jsonb_build_object('sequence', sequence,
+      'ageMs', spillway.in_ms(clock_timestamp() - recorded_at),
+      'record', encode(record, 'base64'))), '[]')
+    from spillway.records where demand = d));
+end $$;
+
+create function spillway.start_rows(d int, outcomes int, max_bytes int)
+returns setof spillway.loaded language plpgsql as $$
+begin
+  return query select * from spillway.loaded where demand = d and state = 'leased';
+  return query select l.* from spillway.records r join spillway.loaded l on l.id = r.item
+    where r.demand = d and l.state < 'leased';
+  return query select l.* from (
+    select id, state_at, sum(size) over (order by state_at desc, id) as total from (
+      (select id, state_at, size from spillway.loaded where demand = d and state = 'done'
+        order by state_at desc limit outcomes)
+      union all
+      (select id, state_at, size from spillway.loaded where demand = d and state = 'dead'
+        order by state_at desc limit outcomes)
+      order by state_at desc limit outcomes) last) sized
+    join spillway.loaded l using (id) where total <= max_bytes order by sized.state_at;
+end $$;
+
+create function spillway.load(d int, held bigint, priorities smallint[], keys text[],
+  from_us bigint[], counts int[], known bigint[], max_bytes int)
+returns setof spillway.loaded language plpgsql as $$
+declare
+  r spillway.loaded;
+  bytes bigint := 0;
+  behind bigint[] := '{}';
+begin
+  for r in select found.* from unnest(priorities, keys, from_us, counts) l (priority, key, us, count),
+    lateral (select * from spillway.loaded i
+      where i.demand = d and i.state = 'ready' and i.priority = l.priority
+        and i.fairness_key = l.key and i.ready_at >= spillway.from_us(l.us - 1)
+        and i.id not in (select unnest(known))
+      order by i.ready_at, i.id limit l.count) found
+  loop
+    if r.ordering_key is not null then
+      if r.id <> spillway.first_of_key(d, r.ordering_key) then
+        behind := behind || r.id;
+        r.state := 'blocked';
+        return next spillway.without_item(r);
+        continue;
+      end if;
+    end if;
+    if bytes = 0 or bytes + r.size <= max_bytes then
+      return next r;
+    else
+      return next spillway.without_item(r);
+    end if;
+    bytes := bytes + r.size;
+  end loop;
+  if cardinality(behind) > 0 then perform spillway.block(d, held, behind); end if;
+end $$;
+
+create function spillway.first_of_key(d int, key text) returns bigint language plpgsql stable as $$
+begin
+  return (select id from spillway.items
+    where demand = d and ordering_key = key and state < 'done' order by position limit 1);
+end $$;
+
+-- Marks rows that are not the first of their ordering key. Some that follow them are marked too, so
+-- that the backlog of one key takes few loads.
+create function spillway.block(d int, held bigint, behind bigint[]) returns void
+language plpgsql as $$
+declare
+  keys text[];
+  positions bigint[];
+begin
+  perform spillway.fence(d, held, true);
+  select array_agg(ordering_key), array_agg(last) into keys, positions from (
+    select ordering_key, max(position) as last from spillway.items where id = any (behind)
+    group by ordering_key) k;
+  behind := behind || array(select next.id from unnest(keys, positions) k (key, last), lateral (
+    select id from spillway.items
+    where demand = d and ordering_key = k.key and state < 'done' and position > k.last
+    order by position limit 2000 / cardinality(keys)) next);
+  update spillway.items i set state = 'blocked', state_at = clock_timestamp()
+    from unnest(behind) b (id) where i.id = b.id and i.state::text = 'ready';
+end $$;
+
+create function spillway.fetch(d int, ids bigint[], watched bigint[], max_bytes int)
+returns setof spillway.loaded language plpgsql as $$
+declare
+  r spillway.loaded;
+  bytes bigint := 0;
+  at int := 0;
+  wanted bigint;
+begin
+  foreach wanted in array ids || watched loop
+    at := at + 1;
+    select * into r from spillway.loaded where id = wanted;
+    continue when not found or r.demand <> d or r.state = 'dropped';
+    if at > cardinality(ids) and r.state < 'done' then
+      return next spillway.without_item(r);
+      continue;
+    end if;
+    if bytes = 0 or bytes + r.size <= max_bytes then
+      return next r;
+    else
+      return next spillway.without_item(r);
+    end if;
+    bytes := bytes + r.size;
+  end loop;
+end $$;
+
+-- The arrays have one element for each changed row, whose record is a part of `records`. `rare` has
+-- the lists `added` and `deleted` of rows, and `states`.
+create function spillway.write(d int, held bigint, ids bigint[], states spillway.state[],
+  sequences bigint[], starts int[], lengths int[], records bytea, due_ms float8[],
+  deadline_ms float8[], moves text[], codes text[], patterns text[], rare jsonb)
+returns jsonb language plpgsql as $$
+declare
+  t timestamptz := clock_timestamp();
+  changed int;
+  keys text[];
+  result jsonb := '{}';
+begin
+  perform spillway.fence(d, held, cardinality(ids) > 0 or rare is not null);
+  if rare is not null then result := spillway.write_rare(d, rare); end if;
+  if cardinality(ids) = 0 then return result; end if;
+  with updated as (
+    update spillway.items i set
+      state = c.state, sequence = c.sequence, code = c.code, pattern = c.pattern,
+      recorded_at = t, state_at = t + spillway.ms(coalesce(c.due_ms, 0)),
+      record = substr(records, c.start, c.length),
+      request = case when c.state <= 'leased' or c.state = 'dead' then i.request end,
+      ready_at = case when c.move is null then i.ready_at else t end,
+      position = case when c.move = 'redriven' and i.position is not null
+        then nextval('spillway.ids') else i.position end,
+      deadline_at = case when c.move = 'redriven'
+        then t + spillway.ms(c.deadline_ms) else i.deadline_at end
+    from unnest(ids, states, sequences, starts, lengths, due_ms, deadline_ms, moves, codes, patterns)
+      c (id, state, sequence, start, length, due_ms, deadline_ms, move, code, pattern)
+    where i.id = c.id and i.state::text <> 'dropped'
+    returning i.ordering_key, i.state >= 'done' or c.move = 'redriven' as has_left
+  )
+  select count(*), array_agg(ordering_key) filter (where ordering_key is not null and has_left)
+    into changed, keys from updated;
+  if changed < cardinality(ids) then
+    raise 'a row of the queue was deleted while its item was in use' using errcode = 'SW001';
+  end if;
+  if keys is null then return result; end if;
+  with freed as (
+    update spillway.items i set state = 'ready'
+    from unnest(array(select spillway.first_of_key(d, key) from unnest(keys) key)) first (id)
+    where i.id = first.id and i.state::text = 'blocked'
+    returning i.priority, i.fairness_key, i.ready_at
+  )
+  select result || jsonb_build_object('freed', jsonb_agg(jsonb_build_object(
+    'priority', priority, 'key', fairness_key, 'fromUs', spillway.to_us(ready_at))))
+    into result from freed;
+  return result;
+end $$;
+
+create function spillway.write_rare(d int, rare jsonb) returns jsonb language plpgsql as $$
+declare
+  t timestamptz := clock_timestamp();
+begin
+  insert into spillway.items
+    (id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, run_at, deadline_at,
+      contract_tag, request)
+  select a.id, d, decode(a.secret, 'hex'), 'ready', a.priority, '', t, t,
+    to_timestamp(a."runAtEpochMs" / 1000), t + spillway.ms(a."deadlineMs"), 0,
+    decode(a.request, 'base64')
+  from jsonb_to_recordset(rare -> 'added') as a
+    (id bigint, secret text, priority int, "runAtEpochMs" float8, "deadlineMs" float8, request text);
+  delete from spillway.items i using jsonb_array_elements_text(rare -> 'deleted') gone (id)
+    where i.id = gone.id::bigint;
+  delete from spillway.records r using jsonb_to_recordset(rare -> 'states') as s (sequence bigint)
+    where r.demand = d and r.sequence = s.sequence;
+  insert into spillway.records
+  select d, s.sequence, t, s.item, decode(s.record, 'base64')
+  from jsonb_to_recordset(rare -> 'states') as s (sequence bigint, item bigint, record text)
+  where s.record is not null;
+  return jsonb_build_object('spareRows', spillway.spare_rows(jsonb_array_length(rare -> 'added')));
+end $$;
+
+-- It needs no term: a row that is due is ready, whoever is the primary.
+create function spillway.survey(d int, cursors jsonb, most int) returns jsonb
+language plpgsql as $$
+declare
+  t timestamptz := clock_timestamp();
+  woken int;
+  level record;
+  lane record;
+  after text;
+  first text;
+  lanes jsonb[] := '{}';
+begin
+  update spillway.items i set state = 'ready' from unnest(array(
+    select id from spillway.items where demand = d and state = 'delayed' and state_at <= t
+    order by state_at limit 2000 for update skip locked)) due (id)
+  where i.id = due.id;
+  get diagnostics woken = row_count;
+  for level in select * from jsonb_to_recordset(cursors) as c (priority smallint, key text) loop
+    after := level.key;
+    first := null;
+    for count in 1 .. most loop
+      if after is not null then
+        select fairness_key, ready_at into lane from spillway.items
+        where demand = d and state = 'ready' and priority = level.priority and fairness_key > after
+        order by fairness_key, ready_at limit 1;
+      end if;
+      if after is null or not found then
+        -- Without a cursor, the first lane is known not to come again.
+        exit when level.key is null and first is not null;
+        select fairness_key, ready_at into lane from spillway.items
+        where demand = d and state = 'ready' and priority = level.priority
+        order by fairness_key, ready_at limit 1;
+      end if;
+      exit when not found or lane.fairness_key = first;
+      after := lane.fairness_key;
+      first := coalesce(first, after);
+      lanes := lanes || jsonb_build_object(
+        'priority', level.priority, 'key', after, 'fromUs', spillway.to_us(lane.ready_at));
+    end loop;
+  end loop;
+  return jsonb_build_object('lanes', lanes, 'hasMoreDue', woken = 2000, 'overdueIds', array(
+    select id from spillway.items where demand = d and deadline_at <= t and state < 'leased'
+    order by deadline_at limit 500));
+end $$;

@@ -1,0 +1,114 @@
+/** Moves items into and out of a queue whose items are rows. ../window/window.ts explains it. */
+import { Item, type KnownItem } from "../core/item.ts";
+import type { RestoredRecord } from "../items/state-records.ts";
+import type { DemandState } from "./demand-state.ts";
+import { failingOf } from "./demand-views.ts";
+import { restoreRecord } from "./restore.ts";
+
+export interface LoadOptions {
+  /** The item is not granted until `unpark`. */
+  readonly isParked: boolean;
+  /** Why its request does not fit the contract. An item that waits is then dead. */
+  readonly problem?: string | undefined;
+}
+
+/** Neither loading nor forgetting an item counts as a change of its record. */
+export class Paging {
+  readonly #state: DemandState;
+
+  constructor(state: DemandState) {
+    this.#state = state;
+  }
+
+  /** The number of items that are ready or delayed. */
+  get waitingItems(): number {
+    const { ready, delayed } = this.#state.store.counts();
+    return ready + delayed;
+  }
+
+  /** A sequence that no item has. Those of earlier terms may be anywhere. */
+  nextSequence(): number {
+    const { tickets, store } = this.#state;
+    let sequence = tickets.next();
+    while (store.get(sequence) !== undefined) sequence = tickets.next();
+    return sequence;
+  }
+
+  get(sequence: number): KnownItem | undefined {
+    return this.#state.store.get(sequence);
+  }
+
+  /** Takes over a hold or a schedule. */
+  loadState(restored: RestoredRecord, nowMs: number): void {
+    restoreRecord(this.#state, restored, nowMs);
+  }
+
+  load(restored: RestoredRecord, { isParked, problem }: LoadOptions, nowMs: number): void {
+    const { store, settler } = this.#state;
+    const { sequence, record } = restored;
+    if (isParked) store.ready.parked.add(sequence);
+    restoreRecord(this.#state, restored, nowMs);
+    const item = store.get(sequence);
+    // A lease whose worker has restarted does not continue, and its row must say so.
+    if (record.state !== "leased" || item?.state === "leased") store.unmarkChanged(sequence);
+    const isWaiting = item?.state === "ready" || item?.state === "delayed";
+    if (problem === undefined || !isWaiting) return;
+    settler.withdraw(item, "dead", { code: "INVALID_PAYLOAD", message: problem }, nowMs);
+  }
+
+  /** From now on, a dead item that is redriven is not granted until `unpark`. */
+  parkRedriven(): void {
+    this.#state.store.parksRedriven = true;
+  }
+
+  unpark(sequence: number): void {
+    const { store } = this.#state;
+    const item = store.get(sequence);
+    if (store.ready.parked.delete(sequence) && item?.state === "ready") store.ready.add(item);
+  }
+
+  isParked(sequence: number): boolean {
+    return this.#state.store.ready.parked.has(sequence);
+  }
+
+  /** Drops an item that is not leased. */
+  forget(sequence: number): void {
+    const { store } = this.#state;
+    const item = store.get(sequence);
+    if (item !== undefined) store.forget(item);
+    store.ready.parked.delete(sequence);
+  }
+
+  /** The number of lanes of a priority that have an item to grant. */
+  lanesOf(priority: number): number {
+    return this.#state.store.ready.lanesOf(priority);
+  }
+
+  /** @param key is empty for the items without one. */
+  isBlocked(key: string): boolean {
+    return this.#state.store.limiter.find(key)?.isBlocked ?? false;
+  }
+
+  /** The number of items that wait for their turn in a lane. */
+  itemsOf(priority: number, key: string): number {
+    const lanes = this.#state.store.limiter.find(key)?.lanes;
+    const lane = lanes?.find(({ level }) => level.priority === priority);
+    return (lane?.firstAttempts.size ?? 0) + (lane?.retries?.size ?? 0);
+  }
+
+  /** The fairness keys that are held or at a limit. Scans the keys. */
+  blockedKeys(): string[] {
+    return this.#state.store.limiter.blockedKeys();
+  }
+
+  /** See `Retries.failing`. */
+  failing(pendingItems: number, retries: ReadonlyMap<string, number>, nowMs: number) {
+    return failingOf(this.#state, { pendingItems, retries }, nowMs);
+  }
+
+  /** The ready items, the first of each lane first. Scans all items. */
+  readyItems(): Item[] {
+    const items = [...this.#state.store.all()].filter((it) => it instanceof Item);
+    return items.filter(({ state }) => state === "ready").sort((a, b) => a.order - b.order);
+  }
+}

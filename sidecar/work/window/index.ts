@@ -1,0 +1,26 @@
+/** A queue whose items are the rows of a table. window.ts explains it. */
+export {
+  type EndedStatement,
+  type Lane,
+  pageLanes,
+  recentOutcomes,
+  type ResultOf,
+  type Row,
+  type RowChange,
+  rowIdOf,
+  type RowName,
+  rowTickets,
+  type StateChange,
+  type Statement,
+  type StatementName,
+  termMs,
+} from "./table.ts";
+export type { Visited } from "./visits.ts";
+export { windowOptions } from "./window.ts";
+export {
+  maxWatches,
+  type TableEffect,
+  type TableInput,
+  WindowPod,
+  type WindowPodComponents,
+} from "./window-pod.ts";

@@ -1,0 +1,153 @@
+/**
+ * The statements that a pod runs on the table of one Demand, and their results. Each is one
+ * transaction. ../postgres/sql/ has them for PostgreSQL, and test/sim/table/ has a model.
+ */
+import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { Term } from "../../terms/queue-term.ts";
+import type { ItemState } from "../core/item.ts";
+import { parseTicket } from "../core/ticket.ts";
+
+/** A term that is not renewed may be taken after this time, by the database's clock. */
+export const termMs = 5_000;
+
+/** A survey returns at most this many lanes of each priority. */
+export const pageLanes = 500;
+
+/** A new primary loads this many outcomes, and retains as many. */
+export const recentOutcomes = 2_000;
+
+/** The ticket of a row has this issuer, and its sequence is the row's id plus `offset`. */
+export const rowTickets = { issuer: "pg", offset: 2 ** 42 } as const;
+
+/** The id of the row that a ticket names. Undefined if it is not the ticket of a row. */
+export function rowIdOf(ticket: string): number | undefined {
+  const parts = parseTicket(ticket);
+  const isOfRow = parts?.nodeId === rowTickets.issuer && parts.sequence > rowTickets.offset;
+  return isOfRow ? parts.sequence - rowTickets.offset : undefined;
+}
+
+/** The ready rows of one priority and one fairness key, ordered by time and then by id. */
+export interface Lane {
+  readonly priority: number;
+  /** Empty for the rows without a key. */
+  readonly key: string;
+  /** When its first row became ready, in µs on the database's clock. */
+  readonly fromUs: number;
+}
+
+/** A record, whose durations count from `ageMs` ago. */
+export interface AgedRecord {
+  readonly record: ItemRecord;
+  readonly ageMs: number;
+  /** The sequence that it had at its last write. 0 if it has had none. */
+  readonly sequence: number;
+}
+
+export interface RowName {
+  readonly id: number;
+  readonly ticket: string;
+}
+
+/** `fromUs` is the row's own time. */
+export interface Row extends RowName, Lane {
+  /** A `blocked` row waits for an earlier one of its ordering key. */
+  readonly state: ItemState | "blocked";
+  /** Absent if the statement had no room for it, or was not to load it. */
+  readonly item?: (AgedRecord & { readonly problem?: string | undefined }) | undefined;
+}
+
+export interface RowChange {
+  readonly id: number;
+  readonly sequence: number;
+  /** Undefined: the row is deleted. */
+  readonly record: ItemRecord | undefined;
+  /** A schedule has added the item, so the row is inserted. */
+  readonly isNew: boolean;
+  /** It was redriven, and goes behind the others of its lane and of its ordering key. */
+  readonly isRedriven: boolean;
+  /** It has held its fairness key, and goes behind the others of its lane. */
+  readonly isHeld: boolean;
+  /** Why it has failed. With a `pattern`, the code is that of its message group. */
+  readonly failure: { readonly code: string; readonly pattern?: string | undefined } | undefined;
+}
+
+/** The change of a hold or a schedule. Without a record, it is deleted. */
+export interface StateChange {
+  readonly sequence: number;
+  readonly record: ItemRecord | undefined;
+}
+
+/** Those that have a `term` fail unless it is still the Demand's term, on the same server. */
+interface Requests {
+  /** Renews `term`. With 0, it takes the term if that expired `waitMs` ago, or is this pod's. */
+  claim: { readonly term: number; readonly waitMs: number };
+  /** Lets the term expire now. */
+  resign: { readonly term: number };
+  /** Reads what a new primary continues. */
+  start: { readonly term: number; readonly spareRows: number };
+  /**
+   * Reads the first ready rows of lanes, except those in `knownIds`. It marks those as blocked that
+   * are not the first open row of their ordering key. It has room for `maxBytes`, or for one row.
+   */
+  load: {
+    readonly term: number;
+    readonly lanes: readonly (Lane & { readonly count: number })[];
+    readonly knownIds: readonly number[];
+    readonly maxBytes: number;
+  };
+  /** Reads rows in this order. Those of `watchedIds` get their item only if it has ended. */
+  fetch: {
+    readonly ids: readonly number[];
+    readonly watchedIds: readonly number[];
+    readonly maxBytes: number;
+  };
+  /** Commits changes, and frees the next row of each ordering key whose first has ended. */
+  write: {
+    readonly term: number;
+    readonly rows: readonly RowChange[];
+    readonly states: readonly StateChange[];
+  };
+  /**
+   * Makes due rows ready, and finds the lanes that follow each cursor, round robin. A cursor
+   * without a key stands before the first lane.
+   */
+  survey: { readonly cursors: readonly { readonly priority: number; readonly key?: string }[] };
+}
+
+interface Results {
+  claim: { readonly term: Term | undefined; readonly remainingMs: number };
+  resign: object;
+  /** `rows` has the leased ones, those of schedules, and the last outcomes, the oldest first. */
+  start: {
+    readonly rows: readonly Row[];
+    readonly states: readonly AgedRecord[];
+    readonly spareRows: readonly RowName[];
+  };
+  load: { readonly rows: readonly Row[] };
+  fetch: { readonly rows: readonly Row[] };
+  /** `spareRows` has one for each new row. */
+  write: { readonly freed: readonly Lane[]; readonly spareRows: readonly RowName[] };
+  /** `hasMoreDue`: it has not made all due rows ready. */
+  survey: {
+    readonly lanes: readonly Lane[];
+    readonly overdueIds: readonly number[];
+    readonly hasMoreDue: boolean;
+  };
+}
+
+export type StatementName = keyof Requests;
+
+export type Statement<Name extends StatementName = StatementName> = {
+  [It in Name]: { readonly name: It } & Requests[It];
+}[Name];
+
+export type ResultOf<Name extends StatementName> = Results[Name];
+
+/** A statement that has ended. Without a result it has failed, but may have been committed. */
+export type EndedStatement<Name extends StatementName = StatementName> = {
+  [It in Name]: {
+    readonly name: It;
+    readonly statement: Statement<It>;
+    readonly result: Results[It] | undefined;
+  };
+}[Name];

@@ -1,0 +1,130 @@
+/** The calls and watches that need rows which the window does not have. window.ts explains it. */
+import type { ForwardedAdds } from "../replication/index.ts";
+import type { LoadedRows } from "./loaded-rows.ts";
+import { type Row, rowIdOf, type Statement } from "./table.ts";
+
+/** The most rows that one statement fetches. */
+const maxFetchedRows = 1_000;
+
+/** The rows of a visit are in the queue until the input `leave`. */
+export interface Visited {
+  readonly type: "visited";
+  readonly visit: number;
+  /**
+   * One for each of the first ids, and for at least one. It is undefined if there is no such row.
+   * The whole list is undefined if this pod is not the primary.
+   */
+  readonly sequences: readonly (number | undefined)[] | undefined;
+}
+
+interface Components {
+  readonly rows: LoadedRows;
+  readonly adds: () => Pick<ForwardedAdds, "lookedUp">;
+  readonly emit: (visited: Visited) => void;
+}
+
+export class Visits {
+  readonly #components: Components;
+  /** The ids of the visits that have no reply yet, the oldest first. */
+  readonly #waiting = new Map<number, readonly number[]>();
+  /** The ids that each running visit keeps in the window. */
+  readonly #running = new Map<number, readonly number[]>();
+  /** The watched tickets whose rows have not been read, with their ids. */
+  readonly #watched = new Map<string, number>();
+  #overdueIds: readonly number[] = [];
+  /** The visits and tickets of the running statement. */
+  #fetching = { visits: new Array<number>(), tickets: new Array<string>() };
+
+  constructor(components: Components) {
+    this.#components = components;
+  }
+
+  /** The visits that have no reply yet. */
+  get waiting(): Iterable<number> {
+    return this.#waiting.keys();
+  }
+
+  visit(visit: number, ids: readonly number[]): void {
+    const { rows } = this.#components;
+    this.#waiting.set(visit, ids.slice(0, maxFetchedRows));
+    if (ids.every((id) => rows.sequenceOf(id) !== undefined)) this.#reply(visit, new Set());
+  }
+
+  leave(visit: number): void {
+    for (const id of this.#running.get(visit) ?? []) this.#components.rows.countVisitor(id, -1);
+    this.#running.delete(visit);
+  }
+
+  /** @returns false if the ticket cannot have a row. */
+  watch(ticket: string): boolean {
+    const id = rowIdOf(ticket);
+    if (id !== undefined) this.#watched.set(ticket, id);
+    return id !== undefined;
+  }
+
+  /** A row that is past its deadline expires when it is loaded. */
+  expire(ids: readonly number[]): void {
+    this.#overdueIds = ids;
+  }
+
+  /** @returns undefined if no row is needed. */
+  plan(maxBytes: number): Statement<"fetch"> | undefined {
+    if (this.#waiting.size + this.#watched.size + this.#overdueIds.length === 0) return undefined;
+    const [visits, ids, tickets, watchedIds]: [number[], number[], string[], number[]] = [
+      [],
+      [],
+      [],
+      [],
+    ];
+    for (const [visit, own] of this.#waiting) {
+      if (ids.length + own.length > maxFetchedRows) break;
+      visits.push(visit);
+      ids.push(...own);
+    }
+    ids.push(...this.#overdueIds);
+    this.#overdueIds = [];
+    for (const [ticket, id] of this.#watched) {
+      if (tickets.length === maxFetchedRows) break;
+      tickets.push(ticket);
+      watchedIds.push(id);
+    }
+    this.#fetching = { visits, tickets };
+    const isAbsent = (id: number): boolean => this.#components.rows.sequenceOf(id) === undefined;
+    const absent = {
+      ids: [...new Set(ids)].filter(isAbsent),
+      watchedIds: watchedIds.filter(isAbsent),
+    };
+    return { name: "fetch", ...absent, maxBytes };
+  }
+
+  /** Call it when the rows of the result have been loaded. */
+  fetched(result: readonly Row[]): void {
+    const { rows, adds } = this.#components;
+    const left = result.filter(({ id }) => rows.sequenceOf(id) === undefined);
+    const leftIds = new Set(left.map(({ id }) => id));
+    for (const visit of this.#fetching.visits) this.#reply(visit, leftIds);
+    const states = new Map(left.map(({ ticket, state }) => [ticket, state]));
+    for (const ticket of this.#fetching.tickets) {
+      const state = states.get(ticket);
+      const isOpen = state === "ready" || state === "delayed" || state === "blocked";
+      // The statement had no room for its outcome.
+      if (state !== undefined && !isOpen) continue;
+      this.#watched.delete(ticket);
+      if (!isOpen) adds().lookedUp(ticket);
+    }
+  }
+
+  /** @param leftIds the rows for which the statement had no room. */
+  #reply(visit: number, leftIds: ReadonlySet<number>): void {
+    const { rows, emit } = this.#components;
+    const all = this.#waiting.get(visit) ?? [];
+    const end = all.findIndex((id) => leftIds.has(id));
+    if (end === 0) return;
+    const ids = end < 0 ? all : all.slice(0, end);
+    const loaded = ids.filter((id) => rows.sequenceOf(id) !== undefined);
+    for (const id of loaded) rows.countVisitor(id, 1);
+    this.#waiting.delete(visit);
+    this.#running.set(visit, loaded);
+    emit({ type: "visited", visit, sequences: ids.map((id) => rows.sequenceOf(id)) });
+  }
+}

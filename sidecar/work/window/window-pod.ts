@@ -1,0 +1,310 @@
+/**
+ * What each pod of a Demand runs if its queue is a table. window.ts explains the queue.
+ *
+ * Each pod *claims* the term every second. For the primary that is a renewal. The others learn the
+ * term from it, and take it once it has expired. A pod that has several terms already, or is
+ * stopping, waits a little longer, so that others come first. A pod that drains commits its last
+ * changes and resigns. Its channels then close, at which the others claim at once.
+ *
+ * Pods send each other only the tickets whose outcomes they await (../replication/forwarder.ts).
+ * Such a message also makes the primary survey the table, so a sidecar sends one after its adds.
+ */
+import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { isSameMember, type Member, type PodReport, type Term } from "../../terms/queue-term.ts";
+import { type Charge, noCharge } from "../core/memory-charge.ts";
+import type { DemandQueue } from "../queue/demand-queue.ts";
+import {
+  Forwarder,
+  type ForwarderComponents,
+  hasSamePrimary,
+  PodOutbox,
+  type PrimaryInput,
+  type QueuePodEffect,
+  type QueuePodInput,
+} from "../replication/index.ts";
+import { nextMultipleMs } from "./surveys.ts";
+import type { EndedStatement, Statement } from "./table.ts";
+import type { Visited } from "./visits.ts";
+import { Window } from "./window.ts";
+
+const claimPeriodMs = 1_000;
+
+/** How long after its expiry a pod takes a term. */
+const claimWait = { perTermMs: 100, maxMs: 500, stoppingMs: 2_000 } as const;
+
+/** A primary whose statement has taken this long responds to no calls. */
+const stalledMs = 3_000;
+
+/** A pod awaits the outcomes of at most this many items of a Demand. */
+export const maxWatches = 50_000;
+
+/** The most messages that wait for the result of a claim. */
+const maxEarlyMessages = 10_000;
+
+export type TableInput =
+  | ({ readonly type: "statementEnded" } & EndedStatement)
+  /** This pod has inserted rows. */
+  | { readonly type: "added" }
+  /** The reply is `visited`. The caller chooses `visit`, and never uses it again. */
+  | { readonly type: "visit"; readonly visit: number; readonly ids: readonly number[] }
+  | { readonly type: "leave"; readonly visit: number };
+
+/** Each statement must be followed by its `statementEnded`. */
+export type TableEffect = Visited | { readonly type: "statement"; readonly statement: Statement };
+
+export interface WindowPodComponents extends ForwarderComponents {
+  readonly self: Member;
+  /** The number of other Demands whose primary this pod is. */
+  readonly ownTerms: () => number;
+  /** Makes an empty queue with `windowOptions`, and with sequences that no term has used. */
+  readonly createQueue: (queueId: number, scheduledTicket: () => string | undefined) => DemandQueue;
+}
+
+/** Driven like a `QueuePod`, whose members with the same names say what these mean. */
+export class WindowPod {
+  readonly #components: WindowPodComponents;
+  readonly #outbox: PodOutbox;
+  readonly #forwarder: Forwarder;
+  #effects: TableEffect[] = [];
+  #term: Term | undefined;
+  #window: Window | undefined;
+  /** The running claim or resignation. */
+  #claim: Statement | undefined;
+  #claimAtMs = 0;
+  /** Other pods may learn of this pod's term before it does. */
+  #early: Extract<QueuePodInput, { readonly type: "podMessage" }>[] = [];
+  #isStopping = false;
+  #isDraining = false;
+  #isRemoved = false;
+
+  constructor(components: WindowPodComponents) {
+    const { self } = components;
+    this.#components = components;
+    this.#outbox = new PodOutbox(self.nodeId, (it, nowMs) => this.#receive(self, it, nowMs));
+    this.#forwarder = new Forwarder(components, (effect) => this.#outbox.push(effect));
+  }
+
+  get phase(): "primary" | "forwarder" {
+    return this.queue === undefined ? "forwarder" : "primary";
+  }
+
+  get term(): Term | undefined {
+    return this.#term;
+  }
+
+  get queue(): DemandQueue | undefined {
+    return this.#window?.isStarted === true ? this.#window.queue : undefined;
+  }
+
+  get isStopping(): boolean {
+    return this.#isStopping;
+  }
+
+  get isDrained(): boolean {
+    return this.#isDraining && this.#window === undefined && this.#claim === undefined;
+  }
+
+  get pendingBytes(): number {
+    return this.#window?.held.bytes ?? 0;
+  }
+
+  get charge(): Charge {
+    return this.#window?.charge ?? noCharge;
+  }
+
+  /** The number of items whose outcomes it awaits. */
+  get watches(): number {
+    return this.#forwarder.watches;
+  }
+
+  isStalled(nowMs: number): boolean {
+    return nowMs - (this.#window?.waitsSinceMs ?? Infinity) >= stalledMs;
+  }
+
+  awaits(ticket: string): boolean {
+    return this.#forwarder.awaits(ticket);
+  }
+
+  /** Awaits an outcome. It may be called between two ticks, and takes effect in the next. */
+  watch(ticket: string): void {
+    this.#forwarder.watch(ticket);
+  }
+
+  /** The operator grants no terms here, but it tells workers which pod is the primary. */
+  report(): PodReport {
+    return { term: this.queue && this.#term, replica: undefined, isCurrent: false };
+  }
+
+  begin(nowMs: number): void {
+    this.#window?.begin(nowMs);
+  }
+
+  take(input: QueuePodInput | TableInput, nowMs: number): void {
+    switch (input.type) {
+      case "statementEnded":
+        return this.#statementEnded(input, nowMs);
+      case "added":
+        return this.#forwarder.wakePrimary();
+      case "visit":
+        if (this.#isServing) this.#window?.visits.visit(input.visit, input.ids);
+        else this.#effects.push({ type: "visited", visit: input.visit, sequences: undefined });
+        return;
+      case "leave":
+        return this.#window?.visits.leave(input.visit);
+      case "watchTicket":
+        return this.watch(input.ticket);
+      case "podConnected":
+      case "podDisconnected":
+        return this.#connectionChanged(input, nowMs);
+      case "podMessage":
+        if (this.#claim === undefined || this.#window !== undefined) {
+          this.#receive(input.from, input.message, nowMs);
+        } else if (this.#early.length < maxEarlyMessages) this.#early.push(input);
+        return;
+      case "stopping":
+        this.#isStopping = true;
+        return;
+      case "drain":
+        this.#isDraining = true;
+        return this.#window?.end();
+      case "add":
+      case "addCancelled":
+      case "acknowledgeTicket":
+      case "watchUnacknowledged":
+      case "authority":
+      case "replicaWritten":
+      case "close":
+        return;
+      default:
+        return this.#takeForQueue(input, nowMs);
+    }
+  }
+
+  finish(nowMs: number): (QueuePodEffect | TableEffect)[] {
+    const primary = this.#term?.primary.nodeId;
+    if (primary !== undefined) {
+      for (const value of this.#forwarder.flush()) {
+        this.#outbox.send(primary, { case: "forward", value }, nowMs);
+      }
+    }
+    const window = this.#window;
+    this.#outbox.perform(window?.finish(nowMs) ?? [], nowMs);
+    if (this.#claim === undefined) this.#claimOrResign(nowMs);
+    const effects = [...this.#effects, ...this.#outbox.take()];
+    this.#effects = [];
+    return effects;
+  }
+
+  nextDeadlineMs(): number {
+    const claimAtMs = this.#mayClaim && this.#claim === undefined ? this.#claimAtMs : Infinity;
+    return Math.min(claimAtMs, this.#window?.nextDeadlineMs() ?? Infinity);
+  }
+
+  get #isServing(): boolean {
+    return this.queue !== undefined && !this.#isDraining;
+  }
+
+  /** The primary of a removed Demand goes on until its leases have ended. */
+  get #mayClaim(): boolean {
+    return this.#window !== undefined || !(this.#isDraining || this.#isRemoved);
+  }
+
+  #claimOrResign(nowMs: number): void {
+    const term = this.#window === undefined ? 0 : (this.#term?.number ?? 0);
+    const isOver = this.#isDraining || (this.#isRemoved && this.queue?.openItems === 0);
+    if (isOver && this.#window?.isCommitted === true) {
+      this.#stepDown();
+      this.#claim = { name: "resign", term };
+    } else if (this.#mayClaim && nowMs >= this.#claimAtMs) {
+      this.#claim = { name: "claim", term, waitMs: this.#waitMs };
+    } else return;
+    this.#effects.push({ type: "statement", statement: this.#claim });
+  }
+
+  get #waitMs(): number {
+    if (this.#isStopping) return claimWait.stoppingMs;
+    return Math.min(claimWait.maxMs, claimWait.perTermMs * this.#components.ownTerms());
+  }
+
+  #statementEnded(ended: EndedStatement, nowMs: number): void {
+    if (ended.statement === this.#claim) {
+      this.#claim = undefined;
+      this.#claimAtMs = nextMultipleMs(claimPeriodMs, nowMs);
+      if (ended.name === "claim") this.#claimed(ended, nowMs);
+      for (const { from, message } of this.#early.splice(0)) this.#receive(from, message, nowMs);
+      return;
+    }
+    const wasStarted = this.#window?.isStarted;
+    if (this.#window?.ended(ended, nowMs) === false) this.#stepDown();
+    else if (this.#window?.isStarted !== wasStarted) this.#outbox.push({ type: "reportChanged" });
+  }
+
+  #claimed({ statement, result }: EndedStatement<"claim">, nowMs: number): void {
+    const { self } = this.#components;
+    const term = result?.term;
+    const isSame = hasSamePrimary(term, this.#term);
+    if (statement.term > 0 && !isSame) this.#stepDown();
+    if (result === undefined || term === undefined) return;
+    const isOwn = isSameMember(term.primary, self);
+    if (!isOwn) {
+      const takeAtMs = nowMs + result.remainingMs + this.#waitMs + 1;
+      this.#claimAtMs = Math.min(this.#claimAtMs, Math.max(takeAtMs, nowMs + claimWait.perTermMs));
+    }
+    if (isSame) return;
+    this.#term = term;
+    this.#outbox.setTerm(term);
+    this.#outbox.push({ type: "reportChanged" });
+    this.#forwarder.repeatAll(nowMs);
+    if (!isOwn) return;
+    const { options, createQueue } = this.#components;
+    this.#window = new Window(
+      term.number,
+      {
+        options,
+        createQueue: (scheduledTicket) => createQueue(term.queueId, scheduledTicket),
+        emit: (effect) => this.#effects.push(effect),
+      },
+      nowMs,
+    );
+    if (this.#isDraining) this.#window.end();
+  }
+
+  #stepDown(): void {
+    const window = this.#window;
+    if (window === undefined) return;
+    this.#window = undefined;
+    this.#outbox.turnAway(window.held.open.channels, window.held.open.calls);
+    for (const visit of window.visits.waiting) {
+      this.#effects.push({ type: "visited", visit, sequences: undefined });
+    }
+    this.#outbox.push({ type: "reportChanged" });
+  }
+
+  #takeForQueue(input: PrimaryInput, nowMs: number): void {
+    const { type } = input;
+    const isSetting = type === "remove" || type === "configure" || type === "memory";
+    if (type === "remove" || type === "configure") this.#isRemoved = type === "remove";
+    if (isSetting || this.#isServing) this.#window?.take(input, nowMs);
+    else if (input.type === "channelOpened") this.#outbox.turnAway([input.channelId], []);
+    else if ("call" in input) this.#outbox.turnAway([], [input.call]);
+  }
+
+  #connectionChanged(
+    input: Extract<QueuePodInput, { readonly type: "podConnected" | "podDisconnected" }>,
+    nowMs: number,
+  ): void {
+    const isLost = input.type === "podDisconnected";
+    if (isLost && input.only !== "ours") this.#window?.adds.forget(input.nodeId, nowMs);
+    if (input.nodeId !== this.#term?.primary.nodeId) return;
+    this.#forwarder.repeatAll(nowMs);
+    if (isLost) this.#claimAtMs = nowMs;
+  }
+
+  #receive(from: Member, { term, kind }: PodMessage, nowMs: number): void {
+    if (kind.case === "results") this.#forwarder.receive(kind.value, nowMs);
+    // Its sender learns of any other term within a second, and then sends its tickets again.
+    if (kind.case !== "forward" || !hasSamePrimary(term, this.#term)) return;
+    this.#window?.adds.take(from, { ...kind.value, adds: [] }, nowMs);
+    this.#window?.wake();
+  }
+}

@@ -1,0 +1,331 @@
+/**
+ * A queue whose items are the rows of a table (`durability: Postgres`). The table replaces the
+ * backup, the disk and the authority. The one engine, `DemandQueue`, has a *window* of the rows.
+ * Statements (table.ts) only select and store them: grants, retries, limits and outcomes are the
+ * engine's.
+ *
+ * **Adds** are inserts, by a program or by its sidecar. None enters the engine directly, because
+ * two paths would disagree about order and keys. So adds need no primary. The exception is the item
+ * of a schedule, which must be committed with the schedule's record. It takes a spare id.
+ *
+ * **Terms** are a row (window-pod.ts). Each write checks the term and the server's start time under
+ * a lock, so safety rests on no timeout. A failed statement ends the term, so nobody must find out
+ * whether it was committed. A new primary loads the leased rows and the last outcomes.
+ *
+ * **Commit.** The effects of a tick wait for the next write, even if nothing has changed: otherwise
+ * a primary that was replaced could renew leases. There is one write at a time.
+ *
+ * **The window is a cache.** Loading a row writes nothing, so a waiting item can be dropped at any
+ * time. Loads and writes never overlap, and an item is dropped only after its write. Otherwise a
+ * load could bring back a finished item. An item that must wait for more than a second leaves, so
+ * retries cannot fill the window (loaded-rows.ts).
+ *
+ * **Lanes.** The window is filled by lanes, which are a priority and a fairness key, and never by
+ * age. A *survey* finds up to 500 lanes of each priority, round robin. They share 1,000 items, and
+ * each is refilled at half (lanes.ts). No cursor decides what exists, because transactions commit
+ * out of order: a survey reads each lane from its head, and loads start at the time that it has
+ * found. Only surveys must cross dead rows, so they run beside the writes, for at most a fifth of
+ * the time (surveys.ts). They poll, because NOTIFY would serialize the application's commits.
+ *
+ * **Ordering keys.** Only the first open row of a key is loaded. A load marks the others as
+ * blocked, and the write that ends the first frees the next. Producers never decide this, so there
+ * is no race. A row that commits late may be the first beside one that runs. The engine holds it
+ * back.
+ *
+ * **Guests.** A call about a row outside the window *visits* it: the row is loaded, but parked, so
+ * that it is not granted. The engine then cancels, redrives or expires it like any other item, and
+ * it leaves after its write (visits.ts).
+ */
+import type { Charge } from "../core/memory-charge.ts";
+import type { DemandOptions } from "../items/demand-options.ts";
+import type { DemandQueue } from "../queue/demand-queue.ts";
+import { HeldEffects, stallMs } from "../queue/held-effects.ts";
+import {
+  ForwardedAdds,
+  type Outgoing,
+  type PrimaryEffect,
+  type PrimaryInput,
+} from "../replication/index.ts";
+import { Lanes } from "./lanes.ts";
+import { LoadedRows } from "./loaded-rows.ts";
+import { Surveys } from "./surveys.ts";
+import type { EndedStatement, ResultOf, Row, RowName, Statement } from "./table.ts";
+import { type Visited, Visits } from "./visits.ts";
+
+const mebibyte = 1_048_576;
+
+/** Beyond these limits, waiting items are dropped. `queue.maxBytes` may be lower. */
+const windowLimits = { items: 10_000, bytes: 64 * mebibyte } as const;
+
+/** A statement reads at most this much, or one row. */
+const maxLoadBytes = 16 * mebibyte;
+
+/** Each of 32 schedules can add two items before a write has replaced their ids. */
+const spareRows = 64;
+
+/** The window decides what leaves, so the engine must drop nothing and refuse nothing. */
+const unlimited = { maxItems: Infinity, maxBytes: Infinity, maxAgeMs: Infinity } as const;
+
+export interface WindowComponents {
+  /** Makes an empty queue with the current options. `scheduledTicket` names its new items. */
+  readonly createQueue: (scheduledTicket: () => string | undefined) => DemandQueue;
+  readonly options: () => DemandOptions;
+  readonly emit: (effect: Visited | { type: "statement"; statement: Statement }) => void;
+}
+
+/** The queue at its primary, for one term. Driven like a `DemandQueue`. */
+export class Window {
+  readonly queue: DemandQueue;
+  readonly adds: ForwardedAdds;
+  readonly visits: Visits;
+  readonly held: HeldEffects<Outgoing>;
+  readonly #term: number;
+  readonly #components: WindowComponents;
+  readonly #rows: LoadedRows;
+  readonly #lanes: Lanes;
+  readonly #surveys: Surveys;
+  readonly #spareRows: RowName[] = [];
+  /** The statement that reads or writes rows, and the survey beside it. */
+  #running: { readonly statement: Statement; readonly sinceMs: number } | undefined;
+  #survey: Statement | undefined;
+  #isStarted = false;
+  #isEnding = false;
+  #startedWrites = 0;
+  #finishedWrites = 0;
+  #hasHeldEffects = false;
+  /** Whether the lanes may need a load, and what ran last. */
+  #mayLoad = false;
+  #lastName: Statement["name"] = "start";
+  #shedAtItems: number = windowLimits.items;
+  #lastTickMs: number;
+
+  constructor(term: number, components: WindowComponents, nowMs: number) {
+    this.#term = term;
+    this.#components = components;
+    this.queue = components.createQueue(() => this.#spareRows.shift()?.ticket);
+    this.queue.trackChanges(true);
+    this.held = new HeldEffects(this.queue);
+    this.#rows = new LoadedRows(this.queue);
+    this.#lanes = new Lanes(this.queue.paging);
+    this.#surveys = new Surveys(nowMs);
+    this.visits = new Visits({ rows: this.#rows, adds: () => this.adds, emit: components.emit });
+    this.adds = new ForwardedAdds(this.queue, undefined, (it) => this.visits.watch(it));
+    this.#lastTickMs = nowMs;
+    this.#run({ name: "start", term, spareRows }, nowMs);
+  }
+
+  /** Whether it has what the previous primary left, and so may serve. */
+  get isStarted(): boolean {
+    return this.#isStarted;
+  }
+
+  /** Whether all changes are committed, and all effects released. */
+  get isCommitted(): boolean {
+    return this.#startedWrites === this.#finishedWrites && !this.#needsWrite;
+  }
+
+  /** Since when it has waited for the table, or Infinity. */
+  get waitsSinceMs(): number {
+    return this.#running?.sinceMs ?? Infinity;
+  }
+
+  get charge(): Charge {
+    return this.queue.charge;
+  }
+
+  /** A pod has added rows. */
+  wake(): void {
+    this.#surveys.ask();
+  }
+
+  /** Takes no more inputs and runs no more timers, so that the last changes can be committed. */
+  end(): void {
+    this.#isEnding = true;
+  }
+
+  begin(nowMs: number): void {
+    const isStalled = nowMs - Math.min(this.#lastTickMs, this.waitsSinceMs) > stallMs;
+    if (isStalled) this.queue.markStalled(nowMs);
+    this.#lastTickMs = nowMs;
+    if (this.#isStarted && !this.#isEnding) this.queue.begin(nowMs);
+  }
+
+  take(input: PrimaryInput, nowMs: number): void {
+    if (input.type === "configure") {
+      this.held.take({ ...input, options: windowOptions(input.options) }, nowMs);
+    } else this.held.take(input.type === "memory" ? { ...input, dropBytes: 0 } : input, nowMs);
+  }
+
+  /** @returns false if the term must end. Statements of other terms are ignored. */
+  ended(ended: EndedStatement, nowMs: number): boolean {
+    if (ended.statement === this.#survey && ended.name === "survey") {
+      this.#surveyed(ended, nowMs);
+      return true;
+    }
+    if (ended.statement !== this.#running?.statement) return true;
+    if (ended.result === undefined) return false;
+    this.#running = undefined;
+    this.#mayLoad = true;
+    if (ended.name === "start") this.#start(ended.result, nowMs);
+    else if (ended.name === "write") this.#written(ended.statement, ended.result, nowMs);
+    else if (ended.name === "load") {
+      this.#load(ended.result.rows, "lane", nowMs);
+      this.#lanes.loaded(ended.statement.lanes, ended.result.rows);
+    } else if (ended.name === "fetch") {
+      this.#load(ended.result.rows, "guest", nowMs);
+      this.visits.fetched(ended.result.rows);
+    }
+    return true;
+  }
+
+  /** @returns the effects that are committed. */
+  finish(nowMs: number): PrimaryEffect[] {
+    if (!this.#isStarted) return [];
+    if (!this.#isEnding) {
+      const routed = this.adds.route(this.queue.finish(nowMs), nowMs);
+      this.held.add(routed, { tick: 0, write: this.#startedWrites + 1 });
+      this.#hasHeldEffects ||= routed.length > 0;
+      this.#rows.changed(this.queue.takeChanges());
+    }
+    if (this.#running === undefined) this.#runNext(nowMs);
+    if (nowMs >= this.#surveyAtMs) {
+      this.#survey = { name: "survey", cursors: this.#lanes.cursors() };
+      this.#surveys.started(nowMs);
+      this.#components.emit({ type: "statement", statement: this.#survey });
+    }
+    return this.held.release({ tick: 0, write: this.#finishedWrites }, nowMs);
+  }
+
+  nextDeadlineMs(): number {
+    if (!this.#isStarted || this.#isEnding) return Infinity;
+    return this.adds.isBehind ? 0 : Math.min(this.queue.nextDeadlineMs(), this.#surveyAtMs);
+  }
+
+  get #needsWrite(): boolean {
+    return this.#hasHeldEffects || this.#rows.hasUnwritten;
+  }
+
+  get #surveyAtMs(): number {
+    return this.#isEnding ? Infinity : this.#surveys.dueAtMs(this.#lanes.wantsPage);
+  }
+
+  get #maxBytes(): number {
+    return Math.min(windowLimits.bytes, this.#components.options().queue.maxBytes);
+  }
+
+  #start({ rows, states, spareRows: spare }: ResultOf<"start">, nowMs: number): void {
+    for (const { record, sequence, ageMs } of states) {
+      this.queue.paging.loadState({ record, sequence, recordedAtMs: nowMs - ageMs }, nowMs);
+    }
+    for (const row of rows) this.#rows.load(row, "start", nowMs);
+    this.#spareRows.push(...spare);
+    this.#isStarted = true;
+    this.queue.resume(nowMs);
+    this.queue.begin(nowMs);
+  }
+
+  #load(rows: readonly Row[], why: "lane" | "guest", nowMs: number): void {
+    if (this.#isEnding) return;
+    for (const row of rows) this.#rows.load(row, why, nowMs);
+    // An item that is past its deadline must not be granted.
+    this.queue.begin(nowMs);
+  }
+
+  #written(statement: Statement<"write">, result: ResultOf<"write">, nowMs: number): void {
+    this.#finishedWrites += 1;
+    this.#rows.written(statement, nowMs);
+    this.#lanes.freed(result.freed);
+    this.#spareRows.push(...result.spareRows);
+    if (statement.rows.length > 0) this.#surveys.busy(nowMs);
+  }
+
+  #surveyed({ statement, result }: EndedStatement<"survey">, nowMs: number): void {
+    this.#survey = undefined;
+    this.#surveys.ended((result?.lanes.length ?? 0) > 0, nowMs);
+    if (result === undefined) return;
+    this.#lanes.surveyed(statement.cursors, result.lanes);
+    this.visits.expire(result.overdueIds);
+    this.#mayLoad = true;
+    if (result.hasMoreDue) this.#surveys.ask();
+  }
+
+  /** Writes take every other turn, and fetches and loads share the turns between them. */
+  #runNext(nowMs: number): void {
+    const { retention, deadLetter } = this.#components.options();
+    const maxAgeMs = Math.min(retention.maxAgeMs, deadLetter.maxAgeMs);
+    if (this.#rows.review(maxAgeMs, nowMs)) this.#surveys.ask();
+    const fetch = () => this.visits.plan(maxLoadBytes);
+    const write = () => this.#planWrite(nowMs);
+    const load = () => this.#planLoad();
+    const orders = { write: [fetch, load, write], fetch: [load, write, fetch] };
+    const last = this.#lastName;
+    const order = last === "write" || last === "fetch" ? orders[last] : [write, fetch, load];
+    for (const plan of this.#isEnding ? [write] : order) {
+      const statement = plan();
+      if (statement !== undefined) return this.#run(statement, nowMs);
+    }
+  }
+
+  #planWrite(nowMs: number): Statement | undefined {
+    if (!this.#needsWrite) return undefined;
+    this.#hasHeldEffects = false;
+    this.#startedWrites += 1;
+    return { name: "write", term: this.#term, ...this.#rows.takeChanges(nowMs) };
+  }
+
+  #planLoad(): Statement | undefined {
+    if (!this.#mayLoad) return undefined;
+    this.#mayLoad = false;
+    const max = this.#maxBytes;
+    if (this.queue.paging.waitingItems >= this.#shedAtItems || this.queue.bytes.open >= max) {
+      this.#shed();
+    }
+    const used = this.queue.bytes.open;
+    // Leased items count too, because the next primary must load them all.
+    const lanes = used < max + Math.min(max, maxLoadBytes) ? this.#lanes.plan({ used, max }) : [];
+    if (lanes.length === 0) return undefined;
+    const maxBytes = Math.max(0, Math.min(maxLoadBytes, max - used));
+    return { name: "load", term: this.#term, lanes, knownIds: this.#rows.openIds, maxBytes };
+  }
+
+  /** Drops the items of blocked keys, and then those beyond the share of their lane. */
+  #shed(): void {
+    const { paging } = this.queue;
+    const byLane = Map.groupBy(
+      paging.readyItems(),
+      (it) => `${it.priority}${it.fairnessKey ?? ""}`,
+    );
+    const shares = new Map<number, number>();
+    let hasDropped = false;
+    for (const items of byLane.values()) {
+      const { priority = 0, fairnessKey = "" } = items[0] ?? {};
+      const share = shares.get(priority) ?? this.#lanes.shareOf(priority, this.#maxBytes);
+      shares.set(priority, share);
+      for (const item of items.slice(paging.isBlocked(fairnessKey) ? 0 : share)) {
+        if (this.#rows.drop(item)) hasDropped = true;
+      }
+    }
+    // What stays is bounded by the lanes. A scan must not follow each load, though.
+    this.#shedAtItems = Math.max(windowLimits.items, paging.waitingItems + windowLimits.items / 5);
+    if (!hasDropped) return;
+    this.#lanes.clear();
+    this.#surveys.ask();
+  }
+
+  #run(statement: Statement, nowMs: number): void {
+    this.#running = { statement, sinceMs: nowMs };
+    this.#lastName = statement.name;
+    this.#components.emit({ type: "statement", statement });
+  }
+}
+
+/** The options of the engine that has the window. */
+export function windowOptions(options: DemandOptions): DemandOptions {
+  const { queue, retention, deadLetter } = options;
+  return {
+    ...options,
+    queue: { ...queue, maxItems: Infinity, maxBytes: Infinity },
+    retention: { ...retention, ...unlimited },
+    deadLetter: { ...deadLetter, ...unlimited },
+  };
+}

@@ -1,0 +1,299 @@
+/**
+ * Queues in a real PostgreSQL, on two sidecars of `spillway run` and a worker's. Each test has a
+ * Demand of its own. ../clients/contract.test.ts has what all durabilities promise.
+ */
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventually } from "../../support/eventually.ts";
+import { imagesProto } from "../../support/example-folder.ts";
+import { demandManifest, type Json } from "../../support/manifests.ts";
+import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
+import { skipUnless } from "../../support/skip-unless.ts";
+import { socketCall } from "../../support/socket-client.ts";
+
+const demands = {
+  commits: {},
+  late: {},
+  typed: { contract: demandManifest().spec.contract },
+  fair: {},
+  ordered: {},
+  limited: { maxRunning: { perKey: 1 } },
+  overdue: {},
+  dead: {},
+  large: {},
+  heavy: { queue: { maxBytes: "1Mi" } },
+  paused: { paused: true },
+  locked: {},
+  changed: { contract: { ...demandManifest().spec.contract, response: "images.v1.Unused" } },
+  swept: { retention: { maxAge: "1s" } },
+  nightly: { schedules: [{ name: "often", cron: "* * * * *" }] },
+  failover: { lease: { duration: "2m" } },
+};
+type Name = keyof typeof demands;
+
+let server: PostgresServer;
+let nodes: PostgresNodes;
+
+async function sql(text: string, ...values: unknown[]): Promise<Json[]> {
+  return (await server.poolOf("shop").query(text, values)).rows;
+}
+
+/** Adds `{ n }` for each n from 1 to `count`. @param more further arguments, which may use `n`. */
+async function add(demand: Name, count = 1, more = ""): Promise<string[]> {
+  const call = `spillway.add($1, jsonb_build_object('n', n) ${more && `, ${more}`})`;
+  const rows = await sql(`select ${call} as id from generate_series(1, $2) n`, demand, count);
+  return rows.map(({ id }) => id);
+}
+
+async function pull(demand: Name, max = 1, wait = "30s"): Promise<Json[]> {
+  return (await nodes.call("worker", `POST /v1/capabilities/${demand}/pull`, { max, wait })).items;
+}
+
+function settle({ lease }: Json, verb = "complete", body: Json = {}): Promise<Json> {
+  return nodes.call("worker", `POST /v1/leases/${lease}/${verb}`, body);
+}
+
+/** Settles this many items, one after the other. @returns their tickets. */
+async function work(demand: Name, count: number, verb?: string, body?: Json): Promise<string[]> {
+  const tickets: string[] = [];
+  while (tickets.length < count) {
+    const [item] = await pull(demand);
+    expect(await settle(item, verb, body)).toHaveProperty("state");
+    tickets.push(item.ticket);
+  }
+  return tickets;
+}
+
+async function forwarderOf(demand: Name): Promise<string> {
+  return (await nodes.primaryOf(demand)) === "a" ? "b" : "a";
+}
+
+/** Calls the pod that is not the primary. */
+async function ask(demand: Name, route: string, body?: Json): Promise<Json> {
+  return nodes.call(await forwarderOf(demand), route.replace("~", `/v1/demands/${demand}`), body);
+}
+
+function expectCounts(demand: Name, counts: Json): Promise<unknown> {
+  const check = async () => expect(await ask(demand, "GET ~")).toMatchObject({ counts }) ?? true;
+  return eventually(check, { intervalMs: 200 });
+}
+
+skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
+  beforeAll(async () => {
+    server = await PostgresServer.start();
+    const uri = server.uriOf(await server.createDatabase("shop"));
+    const plan = { demands, concurrency: 8, files: { "images.proto": imagesProto } };
+    nodes = await PostgresNodes.start({ ...plan, nodes: { a: uri, b: uri, worker: undefined } });
+    for (const name of Object.keys(demands)) await nodes.primaryOf(name);
+  });
+
+  afterAll(async () => {
+    await nodes.remove();
+    await server.remove();
+  });
+
+  test("an add runs if its transaction commits, and is unknown if it rolls back", async () => {
+    const client = await server.poolOf("shop").connect();
+    const addAnd = async (end: string): Promise<string> => {
+      await client.query("begin");
+      const { rows } = await client.query(`select spillway.add('commits', '{"to": "${end}"}')`);
+      await client.query(end);
+      return rows[0].add;
+    };
+    const [undone, kept] = [await addAnd("rollback"), await addAnd("commit")];
+    client.release();
+    const outcome = ask("commits", `GET /v1/items/${kept}?wait=30s`);
+    const items = await pull("commits", 8);
+    expect(items).toMatchObject([{ ticket: kept, request: { to: "commit" } }]);
+    await settle(items[0], "complete", { sent: true });
+    expect(await outcome).toMatchObject({ state: "done", outcome: { result: { sent: true } } });
+    expect(await ask("commits", `GET /v1/items/${undone}`)).toMatchObject({
+      code: "UNKNOWN_TICKET",
+    });
+  });
+
+  test("a row that commits after later ones have run is still found", async () => {
+    const client = await server.poolOf("shop").connect();
+    await client.query("begin");
+    const { rows } = await client.query("select spillway.add('late', '{}')");
+    expect(await add("late", 3)).toEqual(await work("late", 3));
+    await client.query("commit");
+    client.release();
+    expect(await work("late", 1)).toEqual([rows[0].add]);
+  });
+
+  test("a row that breaks the contract is dead, and stops no other", async () => {
+    const requests = ['{"width": "secret"}', '{"width": 7}'];
+    const [wrong, right] = await sql(
+      "select spillway.add('typed', it) as id from unnest($1::jsonb[]) it",
+      requests,
+    );
+    expect(await pull("typed", 8)).toMatchObject([{ ticket: right.id, request: { width: 7 } }]);
+    const { state, outcome, request } = await ask("typed", `GET /v1/items/${wrong.id}`);
+    expect(request).not.toEqual({});
+    expect([state, outcome.system.code]).toEqual(["dead", "INVALID_PAYLOAD"]);
+    expect(outcome.system.message).toContain("width");
+    expect(JSON.stringify(outcome) + nodes.log).not.toContain("secret");
+  });
+
+  test("an urgent item and a small tenant pass a backlog that exceeds the window", async () => {
+    await add("fair", 15_000, "fairness_key => 'large'");
+    await work("fair", 1);
+    const [small] = await add("fair", 1, "fairness_key => 'small'");
+    const [urgent] = await add("fair", 1, "fairness_key => 'large', priority => 9");
+    const awaited = new Set([small, urgent]);
+    let done = 1;
+    for (; awaited.size > 0 && done < 400; done += 1) awaited.delete((await work("fair", 1))[0]);
+    expect([...awaited]).toEqual([]);
+    await expectCounts("fair", { done });
+  });
+
+  test("the items of an ordering key run one at a time, in the order of their commits", async () => {
+    const tickets = await add("ordered", 20, "ordering_key => 'account', priority => n % 10");
+    const [first, ...others] = await pull("ordered", 8);
+    expect(others).toEqual([]);
+    const { reasons } = await ask("ordered", `GET /v1/items/${tickets[1]}/explain`);
+    expect(JSON.stringify(reasons)).toContain(tickets[0]);
+    await ask("ordered", `DELETE /v1/items/${tickets[1]}`);
+    await settle(first);
+    expect([first.ticket, ...(await work("ordered", 18))]).toEqual(tickets.toSpliced(1, 1));
+  });
+
+  test("a key at its limit does not hide the keys behind its backlog", async () => {
+    await add("limited", 3_000, "fairness_key => 'a'");
+    expect(await pull("limited", 8)).toHaveLength(1);
+    const [other] = await add("limited", 1, "fairness_key => 'b'");
+    expect(await pull("limited", 7)).toMatchObject([{ ticket: other }]);
+  });
+
+  test("a row outside the window expires at its deadline, and a delayed one becomes due", async () => {
+    await add("overdue", 2_500, "deadline_at => now() + interval '2 s'");
+    await expectCounts("overdue", { ready: 0, expired: 2_500 });
+    const due = await add("overdue", 1, "run_at => now() + interval '1.5 s'");
+    expect(await ask("overdue", `GET /v1/items/${due[0]}`)).toMatchObject({ state: "delayed" });
+    expect(await work("overdue", 1)).toEqual(due);
+  });
+
+  test("dead rows are listed in pages, redriven by code, and discarded", async () => {
+    const tickets = await add("dead", 5);
+    await work("dead", 3, "reject", { error: { code: "BOUNCED", message: "no such user" } });
+    await work("dead", 2, "reject", { error: { code: "SPAM", message: "refused" } });
+    const page = await ask("dead", "GET ~/items?state=dead&limit=3");
+    const rest = await ask("dead", `GET ~/items?state=dead&cursor=${page.next}`);
+    expect([...page.items, ...rest.items].map((it) => it.ticket)).toEqual(tickets);
+    const redriven = await ask("dead", "POST ~/redrive", { code: "BOUNCED", limit: 2 });
+    expect(redriven).toMatchObject({ redriven: 2, left: 1 });
+    expect(await ask("dead", `POST /v1/items/${tickets[2]}/redrive`, {})).toHaveProperty("state");
+    expect(await work("dead", 3)).toEqual(tickets.slice(0, 3));
+    expect(await ask("dead", "POST ~/discard", { code: "SPAM" })).toMatchObject({ discarded: 2 });
+    await expectCounts("dead", { dead: 0, done: 3 });
+  });
+
+  test("items that are larger than a load all run", async () => {
+    const rows = await sql(
+      "select spillway.add('large', to_jsonb(repeat('x', 9000000))) as id from generate_series(1, 3)",
+    );
+    expect(await work("large", 3)).toEqual(rows.map(({ id }) => id));
+  });
+
+  test("running items count for the bytes of the window", async () => {
+    await sql(
+      "select spillway.add('heavy', to_jsonb(repeat('x', 600000))) from generate_series(1, 8)",
+    );
+    const running = [];
+    for (let next = await pull("heavy"); next.length > 0; next = await pull("heavy", 1, "1s")) {
+      running.push(...next);
+    }
+    expect(running.length).toBeLessThanOrEqual(4);
+    for (const item of running) await settle(item);
+    await work("heavy", 8 - running.length);
+  });
+
+  test("a paused Demand takes adds and starts none, and the console lists its rows", async () => {
+    const tickets = await add("paused", 3, "fairness_key => 'k' || n % 2");
+    await expectCounts("paused", { ready: 3 });
+    expect(await pull("paused", 1, "500ms")).toEqual([]);
+    const primary = await nodes.primaryOf("paused");
+    const { token } = await nodes.call(primary, "POST /v1/ops-tokens");
+    const list = async (query: string): Promise<Json> => {
+      const path = `/v1/queues/items?demand=paused&${query}`;
+      const call = { path, headers: { authorization: `Bearer ${token}` } };
+      return JSON.parse((await socketCall(join(nodes.folder, primary, "ops.sock"), call)).text);
+    };
+    const page = await list("limit=2");
+    const rest = await list(`limit=2&cursor=${page.next.cursor}`);
+    expect([...page.items, ...rest.items].map((it) => it.ticket)).toEqual(tickets.toReversed());
+    expect((await list("key=k0")).items).toMatchObject([{ ticket: tickets[1] }]);
+  });
+
+  test("an open transaction that has the key of an add refuses only that add", async () => {
+    const client = await server.poolOf("shop").connect();
+    await client.query("begin");
+    const { rows } = await client.query(
+      "select spillway.add('locked', '1', idempotency_key => 'k')",
+    );
+    const items = [{ request: 1, options: { idempotencyKey: "k" } }, { request: 2 }];
+    const addBoth = async () => (await ask("locked", "POST ~/items/batch", { items })).items;
+    expect(await addBoth()).toMatchObject([
+      { problem: { code: "QUEUE_AWAY" } },
+      { state: "ready" },
+    ]);
+    await client.query("commit");
+    client.release();
+    expect(await addBoth()).toMatchObject([{ ticket: rows[0].add }, { state: "ready" }]);
+  });
+
+  test("a running row that no longer fits its contract is not granted again", async () => {
+    await sql(`select spillway.add('changed', '{"width": 7}')`);
+    const [running] = await pull("changed");
+    // This stands for a new contract, and then the term ends.
+    await sql(
+      `update spillway.items set request = '{"renamed": 7}' where request = '{"width": 7}'`,
+    );
+    await sql(`update spillway.terms set term = term + 1, expires_at = now()
+      where demand = (select id from spillway.demands where name = 'changed')`);
+    expect(await settle(running, "release")).toHaveProperty("state");
+    const { outcome } = await ask("changed", `GET /v1/items/${running.ticket}?wait=30s`);
+    expect(outcome).toMatchObject({ system: { code: "INVALID_PAYLOAD" } });
+  });
+
+  test("an outcome is deleted after its retention, and its idempotency key stays", async () => {
+    const addKeyed = () => add("swept", 1, "idempotency_key => 'once'");
+    const tickets = [...(await add("swept")), ...(await addKeyed())];
+    await work("swept", 2);
+    for (const ticket of tickets) {
+      const isGone = async () => (await ask("swept", `GET /v1/items/${ticket}`)).code;
+      expect(await eventually(isGone, { intervalMs: 200 })).toBe("UNKNOWN_TICKET");
+    }
+    expect(await addKeyed()).toEqual(tickets.slice(1));
+  });
+
+  test.each(["SIGTERM", "SIGKILL"] as const)(
+    "after %s of the primary, its running item goes on and the next ones follow",
+    async (signal) => {
+      const tickets = await add("failover", 2, "ordering_key => 'account'");
+      const [running] = await pull("failover");
+      const [primary, other] = [await nodes.primaryOf("failover"), await forwarderOf("failover")];
+      const outcome = nodes.call(other, `GET /v1/items/${tickets[1]}?wait=60s`);
+      const stopped = nodes.stop(primary, signal);
+      const headers = { "spillway-ordering-key": "account" };
+      const added = await nodes.call(other, "POST /v1/demands/failover/items", {}, headers);
+      await stopped;
+      expect(await settle(running)).toMatchObject({ state: "done" });
+      expect(await work("failover", 2)).toEqual([tickets[1], added.ticket]);
+      expect(await outcome).toMatchObject({ state: "done" });
+      await nodes.run(primary);
+    },
+  );
+
+  test("a schedule has added one row for each of its times, across those failovers", async () => {
+    const [{ ticket, scheduledAt }] = await pull("nightly", 1, "60s");
+    const rows = await sql(
+      `select run_at from spillway.items i join spillway.demands d on d.id = i.demand
+        where d.name = 'nightly'`,
+    );
+    expect(rows).toEqual([{ run_at: new Date(scheduledAt) }]);
+    expect(await ask("nightly", `GET /v1/items/${ticket}`)).toMatchObject({ state: "leased" });
+  });
+});

@@ -1,0 +1,217 @@
+/** What a sidecar says of a database that is set up wrongly, and what `spillway.add` refuses. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import pg from "pg";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { realTimers } from "../../../runtime/index.ts";
+import { Connection } from "../../../sidecar/work/postgres/connection.ts";
+import { Database, dropSql, schemaSql } from "../../../sidecar/work/postgres/index.ts";
+import { eventually } from "../../support/eventually.ts";
+import { reservePort } from "../../support/ports.ts";
+import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import {
+  hasPostgres,
+  needsPostgres,
+  postgresPassword,
+  PostgresServer,
+} from "../../support/postgres-server.ts";
+import { runCli } from "../../support/running-folder.ts";
+import { skipUnless } from "../../support/skip-unless.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+
+let server: PostgresServer;
+let certificate: string;
+
+/** Registers the Demand `mails` as a sidecar does. @returns its refusal, or `ok`. */
+async function register(uri: string, { ca = "", owner = "shop" } = {}): Promise<string> {
+  const [uriFile, caFile] = [join(temporaryFolder(), "uri"), join(temporaryFolder(), "ca.crt")];
+  writeFileSync(uriFile, uri);
+  if (ca !== "") writeFileSync(caFile, ca);
+  const database = new Database({ uriFile, caFile }, owner, realTimers);
+  onTestFinished(() => database.close());
+  const said = await database.register("mails", undefined).then(() => "ok", String);
+  expect(said).not.toContain(postgresPassword);
+  return said;
+}
+
+async function queryAs(role: string, text: string): Promise<string> {
+  const client = new pg.Client(server.uriOf("shop", role));
+  await client.connect();
+  onTestFinished(() => client.end());
+  return client.query(text).then(
+    () => "ok",
+    ({ code, message }) => `${code} ${message}`,
+  );
+}
+
+skipUnless(hasPostgres(), needsPostgres)("a database", () => {
+  beforeAll(async () => {
+    server = await PostgresServer.start();
+    certificate = await server.serveTls("127.0.0.1");
+    const pool = server.poolOf(await server.createDatabase("shop"));
+    for (const role of ["app", "sidecars", "stranger"]) {
+      await pool.query(`create role ${role} login password '${postgresPassword}'`);
+    }
+    await pool.query(schemaSql({ from: 1, applicationRoles: ["app"], sidecarRoles: ["sidecars"] }));
+    await pool.query("select spillway.register('mails', 'shop', null)");
+  });
+
+  afterAll(() => server.remove());
+
+  test("is reached with a verified certificate, and with no other", async () => {
+    const uri = `${server.uriOf("shop", "sidecars")}?sslmode=verify-full`;
+    expect(await register(uri, { ca: certificate })).toBe("ok");
+    expect(await register(uri)).toContain("ca.crt");
+    const otherName = uri.replace("127.0.0.1", "localhost");
+    expect(await register(otherName, { ca: certificate })).toContain("ALTNAME");
+    expect(await register(uri.replace("verify-full", "prefer"))).toContain("verify-full");
+  });
+
+  test("with a wrong address, password, grant or schema is refused with the remedy", async () => {
+    const uri = server.uriOf("shop");
+    const newer = await server.createDatabase();
+    const version = "create or replace function spillway.version() returns int language sql return";
+    await server.poolOf(newer).query(`${version} 3`);
+    const remedies = {
+      [uri.replace(String(server.port), String(await reservePort()))]: "ECONNREFUSED",
+      [uri.replace(postgresPassword, `${postgresPassword}x`)]: "refuses the password",
+      [uri.replace(postgresPassword, `a/${postgresPassword}`)]: "percent-encode",
+      [uri.replace(postgresPassword, `1/${postgresPassword}`)]: "percent-encode",
+      [`host=localhost password=${postgresPassword}`]: "postgres://USER",
+      [`${uri}?sslrootcert=ca.pem`]: "other than sslmode and host",
+      [server.uriOf("missing")]: "has no database of this name",
+      [server.uriOf("postgres")]: "spillway postgres schema | psql",
+      [server.uriOf("shop", "app")]: "--sidecar-role",
+      [server.uriOf(newer)]: "Upgrade Spillway",
+    };
+    for (const [given, remedy] of Object.entries(remedies)) {
+      expect(await register(given)).toContain(remedy);
+    }
+    await server.poolOf(newer).query(`${version} 2`);
+    expect(await register(server.uriOf(newer))).toBe("ok");
+  });
+
+  test("keeps a Demand for its first owner, until it is dropped", async () => {
+    const name = await server.createDatabase();
+    expect(await register(server.uriOf(name))).toBe("ok");
+    await server.poolOf(name).query("select spillway.add('mails', '{}')");
+    expect(await register(server.uriOf(name), { owner: "staging" })).toContain("of shop");
+    await server.poolOf(name).query(dropSql("mails"));
+    expect((await server.poolOf(name).query("select from spillway.items")).rowCount).toBe(0);
+    expect(await register(server.uriOf(name), { owner: "staging" })).toBe("ok");
+  });
+
+  test("lets the application's role add, and do nothing else", async () => {
+    const add = "select spillway.add('mails', '{}')";
+    expect(await queryAs("app", add)).toBe("ok");
+    expect(await queryAs("stranger", add)).toMatch(/^42501/);
+    const others = ["select from spillway.items", "select spillway.fetch(1, '{1}', '{}', 9)"];
+    for (const text of others) expect(await queryAs("app", text)).toMatch(/^42501/);
+    expect(await queryAs("sidecars", "select from spillway.items")).toMatch(/^42501/);
+  });
+
+  test("tells the sidecars' role how old the transaction of another role is", async () => {
+    const client = await server.poolOf("shop").connect();
+    onTestFinished(() => client.release(true));
+    await client.query("begin isolation level repeatable read; select pg_sleep(0.5)");
+    const isOld = "select 1 / (spillway.oldest_snapshot_ms() >= 500)::int";
+    expect(await queryAs("sidecars", isOld)).toBe("ok");
+  });
+
+  test("keeps no connection of a statement that has timed out", async () => {
+    const pool = server.poolOf("shop");
+    const uriFile = server.writeFile("db.uri", server.uriOf("shop", "sidecars"));
+    const connection = new Connection({ uriFile }, realTimers, 500, () => undefined);
+    await expect(connection.query("select pg_sleep(1000)")).rejects.toMatchObject({ code: "AWAY" });
+    const sleeping = "select from pg_stat_activity where wait_event = 'PgSleep'";
+    await eventually(async () => (await pool.query(sleeping)).rowCount === 0);
+  });
+
+  test("that replaces another gets the adds under their own Demand, or says that it is full", async () => {
+    const [old, next] = [await server.createDatabase(), await server.createDatabase()];
+    await server.poolOf(next).query("select spillway.register('payouts', 'elsewhere', null)");
+    const plan = { nodes: { a: server.uriOf(old) }, demands: { mails: {} }, concurrency: 1 };
+    const nodes = await PostgresNodes.start(plan);
+    onTestFinished(() => nodes.remove());
+    await nodes.primaryOf("mails");
+    nodes.writeFile("a.uri", server.uriOf(next));
+    const add = () => nodes.call("a", "POST /v1/demands/mails/items", {});
+    expect(await add()).toHaveProperty("ticket");
+    const names = "select name from spillway.items i join spillway.demands d on d.id = i.demand";
+    expect((await server.poolOf(next).query(names)).rows).toEqual([{ name: "mails" }]);
+
+    await server.poolOf(next).query(`
+      create function no_space() returns trigger language plpgsql as 'begin raise disk_full; end';
+      create trigger no_space before insert on spillway.items execute function no_space()`);
+    expect(await add()).toMatchObject({ code: "STORAGE_FULL" });
+  });
+
+  test.each([
+    ["UNKNOWN_DEMAND", "'letters', '{}'"],
+    ["INVALID_PAYLOAD", "'mails', null"],
+    ["PAYLOAD_TOO_LARGE", "'mails', to_jsonb(repeat('x', 17000000))"],
+    ["INVALID_ARGUMENT", "'mails', '{}', priority => 10"],
+    ["INVALID_ARGUMENT", "'mails', '{}', ordering_key => ''"],
+    ["INVALID_ARGUMENT", "'mails', '{}', fairness_key => E'a\\nb'"],
+    ["INVALID_ARGUMENT", "'mails', '{}', run_at => 'infinity'"],
+    ["INVALID_ARGUMENT", "'mails', '{}', deadline_at => now() - interval '1 s'"],
+  ])("refuses an add with %s: %s", async (code, values) => {
+    expect(await queryAs("app", `select spillway.add(${values})`)).toContain(`22023 ${code}: `);
+  });
+
+  test("reads only a few rows of a backlog for each statement of a primary", async () => {
+    const client = await server.poolOf(await server.createDatabase()).connect();
+    onTestFinished(() => client.release());
+    await client.query(`select spillway.register('mails', 'shop', null);
+      select spillway.add('mails', '{}', ordering_key => n::text) from generate_series(1, 6000) n;
+      update spillway.items set state = 'done', state_at = now() where id % 2 = 0;
+      select spillway.claim(id, 'a', 1, 0, 0) from spillway.demands`);
+    const [{ demand, term }] = (await client.query("select * from spillway.terms")).rows;
+    const statements = [
+      "start_rows(1, 10, 1000)",
+      `survey(1, '[{"priority": 4}]', 500)`,
+      `load(1, ${term}, '{4}', '{""}', '{0}', '{10}', '{}', 1000)`,
+      "fetch(1, '{7}', '{8}', 1000)",
+      `write(1, ${term}, '{7}', '{done}', '{1}', '{1}', '{0}', '', '{}', '{}', '{}', '{}', '{}', null)`,
+      "sweep(1, 1e7, 1e7, 1e7)",
+    ];
+    const count = `select sum(pg_stat_get_xact_tuples_returned(oid))::int from pg_class
+      where relnamespace = 'spillway'::regnamespace`;
+    await client.query("vacuum spillway.items");
+    await client.query("begin");
+    for (const statement of statements) {
+      const before = (await client.query(count)).rows[0].sum;
+      await client.query(`select from spillway.${statement.replace("(1,", `(${demand},`)}`);
+      expect((await client.query(count)).rows[0].sum - before, statement).toBeLessThan(100);
+    }
+  });
+
+  test("status says when the search for new rows is slow, and names an old transaction", async () => {
+    const name = await server.createDatabase();
+    const nodes = await PostgresNodes.start({
+      nodes: { a: server.uriOf(name).replace(postgresPassword, "wrong") },
+      demands: { mails: {} },
+      concurrency: 1,
+    });
+    onTestFinished(() => nodes.remove());
+    const expectProblem = (code: string, words: string) =>
+      eventually(() => {
+        const { stdout } = runCli(["status", join(nodes.folder, "a.yaml"), "--json"]);
+        expect(JSON.parse(stdout).problemCodes).toContain(code);
+        return expect(stdout).toContain(words) ?? true;
+      });
+    await expectProblem("DATABASE_AWAY", "refuses the password");
+    const refused = await nodes.call("a", "POST /v1/demands/mails/items", {});
+    expect(refused).toMatchObject({ code: "QUEUE_AWAY" });
+
+    // These two stand for a million dead rows, and for the transaction that pins them.
+    await server.poolOf(name).query(`
+      create or replace function spillway.survey(d int, cursors jsonb, most int) returns jsonb
+        language sql as 'select null::jsonb from pg_sleep(1.1)';
+      create or replace function spillway.oldest_snapshot_ms() returns float8
+        language sql return spillway.in_ms('1 hour')`);
+    nodes.writeFile("a.uri", server.uriOf(name));
+    await expectProblem("DATABASE_SLOW", "stops vacuum");
+    expect(nodes.log).not.toContain(postgresPassword);
+  });
+});

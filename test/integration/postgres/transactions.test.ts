@@ -1,0 +1,155 @@
+/** Both clients add in the program's own transaction, and the example does. */
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { DurationSchema } from "@bufbuild/protobuf/wkt";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { Demand } from "../../../clients/typescript/index.ts";
+import { eventually } from "../../support/eventually.ts";
+import type { Json } from "../../support/manifests.ts";
+import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
+import { hasPython, needsPython, pythonPath } from "../../support/python.ts";
+import { copyExample } from "../../support/running-folder.ts";
+import { skipUnless } from "../../support/skip-unless.ts";
+
+let server: PostgresServer;
+
+/** Takes the committed rows out of the table. */
+async function takeRows(): Promise<Json[]> {
+  const { rows } = await server.poolOf("shop").query(
+    `with gone as (delete from spillway.items returning *)
+    select spillway.ticket('mails', id, secret) as ticket, convert_from(request, 'UTF8')::json as request,
+      priority, fairness_key, ordering_key, idempotency_key,
+      round(date_part('epoch', ready_at - recorded_at) / 60) as delay_minutes,
+      round(date_part('epoch', deadline_at - recorded_at) / 60) as deadline_minutes
+    from gone order by id`,
+  );
+  return rows;
+}
+
+/** What both clients must make of the same options. */
+const rowWithOptions = {
+  ...{ priority: 7, fairness_key: "f", ordering_key: "o", idempotency_key: "i" },
+  ...{ delay_minutes: 10, deadline_minutes: 60 },
+};
+
+const pythonProgram = `
+import asyncio, json, sys
+import django, psycopg, psycopg.rows, spillway
+from django.conf import settings
+from google.protobuf.duration_pb2 import Duration
+
+uri, tickets, codes = sys.argv[1], [], []
+mails = spillway.Demand("mails")
+options = dict(priority=7, fairness_key="f", ordering_key="o", idempotency_key="i")
+with psycopg.connect(uri, row_factory=psycopg.rows.dict_row) as connection:
+    mails.add_in_transaction(connection, "rolled back")
+    connection.rollback()
+    times = dict(delay_seconds=600, deadline_seconds=3600)
+    tickets.append(mails.add_in_transaction(connection, {"to": "é %s"}, **options, **times).id)
+    typed = spillway.Demand("mails", spillway.ProtobufContract(Duration, Duration))
+    tickets.append(typed.add_in_transaction(connection, Duration(seconds=3)).id)
+
+async def add():
+    async with await psycopg.AsyncConnection.connect(uri) as connection:
+        return (await spillway.AsyncDemand("mails").add_in_transaction(connection, "async")).id
+tickets.append(asyncio.run(add()))
+
+url = psycopg.conninfo.conninfo_to_dict(uri)
+database = {"ENGINE": "django.db.backends.postgresql", "NAME": url.pop("dbname")}
+settings.configure(DATABASES={"default": database | {k.upper(): v for k, v in url.items()}})
+from django.db import connection, transaction
+for request, refused in ((1, {"idempotency_key": "i"}), (1, {"unique_key": "u"}), (chr(0), {})):
+    try:
+        with transaction.atomic():
+            mails.add_in_transaction(connection, "rolled back by Django")
+            mails.add_in_transaction(connection, request, **refused)
+    except spillway.SpillwayError as error:
+        codes.append(error.code)
+with transaction.atomic():
+    tickets.append(mails.add_in_transaction(connection, "Django").id)
+print(json.dumps([tickets, codes]))
+`;
+
+skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
+  beforeAll(async () => {
+    server = await PostgresServer.start();
+    const pool = server.poolOf(await server.createDatabase("shop"));
+    await pool.query("select spillway.register('mails', 'shop', null)");
+  });
+
+  afterAll(() => server.remove());
+
+  test("of TypeScript is a row with its options if that commits, and needs no sidecar", async () => {
+    const client = await server.poolOf("shop").connect();
+    onTestFinished(() => client.release());
+    const mails = new Demand("mails");
+    await client.query("begin");
+    await mails.addInTransaction(client, "rolled back");
+    await client.query("rollback");
+    await client.query("begin");
+    const keys = { fairnessKey: "f", orderingKey: "o", idempotencyKey: "i" };
+    const options = { ...keys, priority: 7, delayMs: 600_000, deadlineMs: 3_600_000 };
+    const { id } = await mails.addInTransaction(client, [{ to: "é\\u0000" }], options);
+    const typed = new Demand({ name: "mails", request: DurationSchema, response: DurationSchema });
+    await typed.addInTransaction(client, { seconds: 3n }, { runAt: new Date(Date.now() + 60_000) });
+    await client.query("commit");
+    expect(await takeRows()).toMatchObject([
+      { ticket: id, request: [{ to: "é\\u0000" }], ...rowWithOptions },
+      { request: "3s", delay_minutes: 1 },
+    ]);
+  });
+
+  test("of TypeScript refuses a pool, an unknown Demand and a database without the schema", async () => {
+    const [pool, other] = [server.poolOf("shop"), await server.poolOf().connect()];
+    const client = await pool.connect();
+    onTestFinished(() => [client, other].forEach((it) => it.release()));
+    const mails = new Demand("mails");
+    const codes = [
+      mails.addInTransaction(pool, {}),
+      mails.addInTransaction(client, "half of 😀".slice(0, -1)),
+      new Demand("letters").addInTransaction(client, {}),
+      mails.addInTransaction(other, {}),
+    ].map((added) => added.catch(({ code }) => code));
+    expect((await Promise.all(codes)).join()).toBe(
+      "INVALID_OPTION,INVALID_PAYLOAD,UNKNOWN_DEMAND,NOT_CONFIGURED",
+    );
+    expect(await takeRows()).toEqual([]);
+  });
+
+  skipUnless(hasPython(), needsPython)("of Python", () => {
+    test("is a row if that commits, with psycopg, asyncio and Django", async () => {
+      const args = ["-c", pythonProgram, server.uriOf("shop")];
+      const [tickets, codes] = JSON.parse((await promisify(execFile)(pythonPath(), args)).stdout);
+      const rows = await takeRows();
+      expect(rows.map(({ request }) => request)).toEqual([{ to: "é %s" }, "3s", "async", "Django"]);
+      expect(rows.map(({ ticket }) => ticket)).toEqual(tickets);
+      expect(rows[0]).toMatchObject(rowWithOptions);
+      expect(codes).toEqual(["IDEMPOTENCY_CONFLICT", "INVALID_ARGUMENT", "INVALID_PAYLOAD"]);
+    });
+  });
+
+  test("of examples/orders sends the mail of an order, and none after a rollback", async () => {
+    const { folder, port } = await copyExample("orders");
+    const { DATABASE_URL: _, ...env } = process.env;
+    const example = spawn(process.execPath, [join(folder, "start.ts")], { env });
+    const ended = once(example, "exit");
+    let output = "";
+    for (const it of [example.stdout, example.stderr]) it.on("data", (data) => (output += data));
+    onTestFinished(async () => {
+      example.kill("SIGTERM");
+      const [code] = await ended;
+      rmSync(folder, { recursive: true });
+      expect(code, output).toBe(0);
+    });
+    const order = async (query: string) =>
+      (await fetch(`http://127.0.0.1:${port}/?${query}`, { method: "POST" })).status;
+    await eventually(() => expect(output).toContain("ready") ?? true);
+    expect(await eventually(() => order("email=bob@example.com&apples=20"))).toBe(409);
+    expect(await order("email=ann@example.com&apples=3")).toBe(201);
+    await eventually(() => expect(output).toContain("To: ann@example.com") ?? true);
+    expect(output).not.toContain("bob@example.com");
+  });
+});

@@ -1,0 +1,35 @@
+import type { SourceBreak } from "./install-break.ts";
+
+const folder = "sidecar/work/window/";
+
+/** Each takes a rule of the queue in a table away, and names the checker that has to notice. */
+export const tableBreaks: readonly SourceBreak[] = [
+  {
+    name: "effects-do-not-wait-for-the-commit",
+    checker: "grant-after-result",
+    file: `${folder}window.ts`,
+    from: "write: this.#finishedWrites }",
+    to: "write: Infinity }",
+  },
+  {
+    name: "writes-are-not-fenced",
+    checker: "stuck",
+    file: "test/sim/table/table-model.ts",
+    from: 'name !== "claim" && !this.#holds(term)',
+    to: 'name === "resign" && !this.#holds(term)',
+  },
+  {
+    name: "leases-get-new-sequences",
+    checker: "work-goes-on",
+    file: `${folder}loaded-rows.ts`,
+    from: "isFree ? item.sequence : paging.nextSequence()",
+    to: "paging.nextSequence()",
+  },
+  {
+    name: "every-row-of-a-key-is-loaded",
+    checker: "order",
+    file: "test/sim/table/table-model.ts",
+    from: "this.#firstOf(row.orderingKey) === row",
+    to: "true",
+  },
+];

@@ -1,0 +1,199 @@
+/**
+ * One run of the simulation of a queue in a table: a minute of transactions that commit out of
+ * order, through rollouts and faults, and then quiet until every row has ended. The checkers are
+ * those of a replicated queue. Every fifth seed has only rollouts, and no worker may lose a lease.
+ */
+import type { Term } from "../../../sidecar/terms/queue-term.ts";
+import { queueOptions } from "../../support/engine-options.ts";
+import { SeededRandom } from "../../support/seeded-random.ts";
+import { Promises } from "../replication/checkers.ts";
+import { CutNetwork } from "../replication/partitioned-network.ts";
+import { SimWorker } from "../replication/sim-worker.ts";
+import { type SimResult, violationOf } from "../result.ts";
+import { Violation } from "../work/observed.ts";
+import { World } from "../world.ts";
+import { TableModel } from "./table-model.ts";
+import { databaseId, type TableDependencies, TablePod } from "./table-pod.ts";
+
+const busyUntilMs = 60_000;
+const endAtMs = 900_000;
+const hourMs = 3_600_000;
+
+/** The application, which adds in SQL and awaits no outcome. */
+const application = { id: "application", isAlive: false, hurtUntilMs: Infinity };
+
+export function runTableSimulation(seed: number): SimResult<TableRun["counts"]> {
+  const run = new TableRun(seed);
+  let violation: SimResult["violation"];
+  try {
+    run.toEnd();
+  } catch (error) {
+    violation = violationOf(error, run.world);
+  }
+  return { seed, events: run.world.eventCount, facts: run.counts, violation };
+}
+
+class TableRun {
+  readonly world = new World();
+  readonly counts = { adds: 0, faults: 0, terms: 0, cancels: 0 };
+  readonly #dependencies: TableDependencies;
+  readonly #pods: TablePod[] = [];
+  readonly #workers: SimWorker[];
+  #term: Term | undefined;
+
+  constructor(seed: number) {
+    const { world } = this;
+    const random = new SeededRandom(seed);
+    const [isCalm, hasManyLanes] = [seed % 5 === 0, seed % 100 === 7];
+    const options = queueOptions({
+      retry: { maxAttempts: 1_000, backoff: { maxMs: 3_000 } },
+      // Such a window has room for a few items, so it sheds them all the time.
+      ...(seed % 3 === 0 && { queue: { maxBytes: 1_024 } }),
+      ...(random.chance(0.5) && { maxRunning: { demand: 4 } }),
+      ...(random.chance(0.3) &&
+        !hasManyLanes && { rateLimit: { demand: { perSecond: 2, burst: 3 } } }),
+    });
+    const promises = new Promises(world, options);
+    promises.mayInterrupt = promises.mayCountLapses = !isCalm;
+    this.#dependencies = {
+      ...{ world, random, promises, options, table: new TableModel(world) },
+      network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
+      gatherMs: random.pick([0, 2, 20]),
+      ...{ requestBytes: 200, isEncoded: seed % 32 === 1, watchesLate: true, isCrowded: false },
+      ...{ slice: { records: undefined, ms: 0 }, standbys: "none", recordMs: 0 },
+      announce: (term) => this.#announce(term),
+    };
+    this.#workers = ["worker-1", "worker-2"].map((id) => new SimWorker(id, this.#dependencies));
+    for (const worker of this.#workers) this.#dependencies.network.add(worker);
+    for (let count = random.integer(isCalm ? 2 : 1, 3); count > 0; count--) this.#startPod();
+    for (let lane = 0; hasManyLanes && lane < 600; lane++) this.#add(`tenant-${lane}`);
+    this.#repeat(random.pick([500, 2_000]), () => this.#add(random.pick(["", "", "x", "y"])));
+    this.#repeat(15_000, () => (isCalm ? this.#replace() : this.#hurt()));
+  }
+
+  toEnd(): void {
+    const { world, promises, table } = this.#dependencies;
+    world.run(busyUntilMs, () => false);
+    const missing = () =>
+      promises.missing() ??
+      (table.openRows > 0 ? new Violation("stuck", `${table.openRows} rows are open`) : undefined);
+    // The schedule goes on adding, so the table is empty only between its times.
+    while (world.nowMs < endAtMs && missing()) world.run(world.nowMs + 1_300, () => false);
+    promises.checkRate();
+    const violation = missing();
+    if (violation !== undefined) throw violation;
+  }
+
+  get #alive(): TablePod[] {
+    return this.#pods.filter(({ isAlive }) => isAlive);
+  }
+
+  #repeat(maxGapMs: number, act: () => void): void {
+    this.world.after(this.#dependencies.random.integer(1, maxGapMs), () => {
+      if (this.world.nowMs >= busyUntilMs) return;
+      act();
+      this.#repeat(maxGapMs, act);
+    });
+  }
+
+  #startPod(): void {
+    const self = { nodeId: `pod-${this.#pods.length}`, incarnation: 1 };
+    const pod = new TablePod(self, this.#dependencies);
+    this.#pods.push(pod);
+    this.#dependencies.network.add(pod);
+  }
+
+  #announce(term: Term): void {
+    if (term.number <= (this.#term?.number ?? 0)) return;
+    this.#term = term;
+    this.counts.terms += 1;
+    this.world.note(() => `${term.primary.nodeId} has the term ${term.number}`);
+    for (const worker of this.#workers) {
+      const delayMs = this.#dependencies.random.integer(1, 500);
+      this.world.after(delayMs, () => worker.learn(this.#term ?? term));
+    }
+  }
+
+  /** One transaction. Some of the items wait for an hour, and are cancelled or expire before. */
+  #add(key: string): void {
+    const { random, promises, table, world } = this.#dependencies;
+    const orderingKey = random.chance(0.6) ? random.pick(["a", "b", "c", "d", "e"]) : undefined;
+    const job = promises.newJob({ orderingKey, idempotencyKey: undefined, producerId: undefined });
+    const request = new Uint8Array(this.#dependencies.requestBytes);
+    request.set([job.number >> 8, job.number]);
+    const fate = random.chance(0.1) ? random.pick(["cancel", "expire"]) : "run";
+    const delayMs = fate === "run" ? random.pick([0, 0, 0, 0, 500, 3_000]) : hourMs;
+    const deadlineMs = fate === "expire" ? 4_000 : undefined;
+    const priority = key.startsWith("tenant") ? 4 : random.pick([4, 4, 4, 7]);
+    const row = table.insert({ request, priority, key, orderingKey, delayMs, deadlineMs });
+    if (fate !== "run") Object.assign(job, { isDone: true, minAttempt: Infinity });
+    world.after(random.chance(0.2) ? random.integer(1, 3_000) : 1, () => {
+      row.commit();
+      this.counts.adds += 1;
+      world.note(() => `job ${job.number} is the row ${row.id}, with the key ${orderingKey}`);
+      const pod = fate === "run" && random.chance(0.4) ? this.#alive[0] : undefined;
+      const added = { kind: "added", ticket: row.ticket, sequence: 0, state: "ready" } as const;
+      promises.addEnded(promises.addBegan(job, pod ?? application), {
+        ...added,
+        created: true,
+      });
+      const watch = () => pod?.handle({ type: "watchTicket", ticket: row.ticket });
+      world.after(random.pick([1, 5_000]), () => pod?.run(watch));
+      if (fate === "cancel" || random.chance(0.3)) this.#visit(row.id, fate === "cancel");
+    });
+  }
+
+  /** A cancellation is repeated until it is committed. */
+  #visit(id: number, cancels: boolean): void {
+    const { random, table } = this.#dependencies;
+    this.world.after(random.integer(1, 2_000), () => {
+      for (const pod of this.#alive) pod.run(() => pod.visit(id, cancels));
+      if (cancels && table.stateOf(id) === "cancelled") this.counts.cancels += 1;
+      else if (cancels) this.#visit(id, cancels);
+    });
+  }
+
+  get #primary(): TablePod | undefined {
+    return this.#alive.find(({ id }) => id === this.#term?.primary.nodeId) ?? this.#alive[0];
+  }
+
+  #replace(): void {
+    const pod = this.#primary;
+    this.#startPod();
+    this.world.note(() => `${pod?.id} stops`);
+    pod?.run(() => pod.handle({ type: "stopping" }));
+    this.world.after(500, () => pod?.run(() => pod.handle({ type: "drain" })));
+  }
+
+  #hurt(): void {
+    const { random, network, table, world } = this.#dependencies;
+    const [pod, forMs] = [this.#primary, random.pick([500, 4_000, 7_000, 13_000, 40_000])];
+    const cut = (isCut: (from: string, to: string) => boolean) => () =>
+      network.cut(isCut, world.nowMs + forMs);
+    const kill = (victims: readonly TablePod[]) => () => {
+      for (const victim of victims) {
+        victim.end(random.chance(0.5) ? () => 1 : network.timeoutMs);
+        world.after(random.integer(1, forMs), () => this.#startPod());
+      }
+    };
+    const faults = {
+      "is replaced": () => this.#replace(),
+      "is killed": kill(pod === undefined ? [] : [pod]),
+      "is killed with all others": kill(this.#alive),
+      freezes: () => pod?.freeze(forMs),
+      "is not heard by the database": cut((from, to) => from === pod?.id && to === databaseId),
+      "does not hear the database": cut((from, to) => from === databaseId && to === pod?.id),
+      "reaches only the database": cut((...ends) => {
+        return ends.includes(pod?.id ?? "") && !ends.includes(databaseId);
+      }),
+      "sees the database restart": () => {
+        table.restart();
+        cut((...ends) => ends.includes(databaseId))();
+      },
+    };
+    const [name, inflict] = random.pick(Object.entries(faults));
+    world.note(() => `${pod?.id} ${name}, for ${forMs} ms`);
+    this.counts.faults += 1;
+    inflict();
+  }
+}

@@ -1,0 +1,269 @@
+/**
+ * A model of the table of one Demand. Each method stands for a function of
+ * sidecar/work/postgres/sql/, and is one transaction. Rows go through the sidecar's own conversion.
+ */
+import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import type { Member } from "../../../sidecar/terms/queue-term.ts";
+import { rowOf, RowTickets } from "../../../sidecar/work/postgres/rows.ts";
+import {
+  type EndedStatement,
+  type Lane,
+  pageLanes,
+  recentOutcomes,
+  type ResultOf,
+  type Row,
+  type RowChange,
+  rowIdOf,
+  type RowName,
+  type StateChange,
+  type Statement,
+  type StatementName,
+  termMs,
+} from "../../../sidecar/work/window/index.ts";
+import { demandName } from "../replication/dependencies.ts";
+import type { World } from "../world.ts";
+
+export interface NewRow {
+  readonly request: Uint8Array;
+  readonly priority: number;
+  readonly key: string;
+  readonly orderingKey?: string | undefined;
+  readonly delayMs?: number | undefined;
+  readonly deadlineMs?: number | undefined;
+}
+
+interface StoredRow extends NewRow, RowName {
+  state: Row["state"];
+  position: number;
+  fromUs: number;
+  stateAtMs: number;
+  recordedAtMs: number;
+  readonly deadlineAtMs: number;
+  sequence?: number;
+  record?: Uint8Array;
+}
+
+const secret = Buffer.alloc(8, 7);
+const waitingStates = ["ready", "delayed", "blocked"];
+
+const isOpen = ({ state }: StoredRow): boolean => state === "leased" || isWaiting({ state });
+const isWaiting = ({ state }: Pick<StoredRow, "state">): boolean => waitingStates.includes(state);
+const laneOf = ({ priority, key, fromUs }: Lane): Lane => ({ priority, key, fromUs });
+
+export class TableModel {
+  readonly #world: World;
+  readonly #tickets = new RowTickets(demandName);
+  readonly #rows = new Map<number, StoredRow>();
+  /** The same rows, while they are open. */
+  readonly #open = new Set<StoredRow>();
+  readonly #states = new Map<number, StateChange & { readonly atMs: number }>();
+  #lastId = 0;
+  #serverStart = 0;
+  #term: { number: number; primary: Member; expiresAtMs: number; serverStart: number } | undefined;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** The number of rows that have not ended. */
+  get openRows(): number {
+    return this.#open.size;
+  }
+
+  /** Inserts a row, which nobody sees until its commit. */
+  insert(given: NewRow, name = this.#nextName()): RowName & { commit(): void } {
+    const { nowMs } = this.#world;
+    const { delayMs = 0, deadlineMs = Infinity } = given;
+    const row: StoredRow = {
+      ...{ ...given, ...name, position: name.id, state: delayMs > 0 ? "delayed" : "ready" },
+      ...{ recordedAtMs: nowMs, stateAtMs: nowMs + delayMs, deadlineAtMs: nowMs + deadlineMs },
+      fromUs: Math.round((nowMs + delayMs) * 1_000),
+    };
+    const commit = (): void => {
+      this.#rows.set(row.id, row);
+      this.#open.add(row);
+    };
+    return { ...name, commit };
+  }
+
+  stateOf(id: number): Row["state"] | undefined {
+    return this.#rows.get(id)?.state;
+  }
+
+  restart(): void {
+    this.#serverStart += 1;
+  }
+
+  run<Name extends StatementName>(statement: Statement<Name>): EndedStatement<Name> {
+    const { name } = statement;
+    const { term } = { term: undefined, ...statement };
+    const isFenced = term !== undefined && name !== "claim" && !this.#holds(term);
+    return { name, statement, result: isFenced ? undefined : this.#statements[name](statement) };
+  }
+
+  readonly #statements: { [Name in StatementName]: (it: Statement<Name>) => ResultOf<Name> } = {
+    claim: () => {
+      throw new Error("a claim needs its caller");
+    },
+    resign: () => {
+      if (this.#term !== undefined) this.#term.expiresAtMs = this.#world.nowMs;
+      return {};
+    },
+    start: ({ spareRows }) => this.#start(spareRows),
+    load: (statement) => this.#load(statement),
+    fetch: ({ ids, watchedIds, maxBytes }) => {
+      const sized = this.#sizer(maxBytes);
+      const found = (some: readonly number[]) => some.flatMap((id) => this.#rows.get(id) ?? []);
+      const watched = (row: StoredRow) => (isOpen(row) ? this.#read(row, false) : sized(row));
+      return { rows: [...found(ids).map(sized), ...found(watchedIds).map(watched)] };
+    },
+    write: (statement) => this.#write(statement),
+    survey: ({ cursors }) => this.#survey(cursors),
+  };
+
+  claim(primary: Member, statement: Statement<"claim">): EndedStatement<"claim"> {
+    const [{ nowMs }, { term: held, waitMs }, old] = [this.#world, statement, this.#term];
+    const isOwn = old?.primary.nodeId === primary.nodeId;
+    const isFree = old === undefined || old.expiresAtMs + waitMs < nowMs || isOwn;
+    if (held > 0 ? this.#holds(held) : isFree) {
+      const number = held || Math.max((old?.number ?? 0) + 1, Math.floor(nowMs));
+      this.#term = { number, primary, expiresAtMs: nowMs + termMs, serverStart: this.#serverStart };
+    }
+    const now = this.#term;
+    const isLost = now === undefined || (now.number === held && !this.#holds(held));
+    const term = isLost
+      ? undefined
+      : {
+          ...{ number: now.number, primarySince: now.number, primary: now.primary },
+          ...{ queueId: 1, backup: undefined },
+        };
+    const remainingMs = isLost ? 0 : now.expiresAtMs - nowMs;
+    return { name: "claim", statement, result: { term, remainingMs } };
+  }
+
+  #holds(term: number): boolean {
+    return this.#term?.number === term && this.#term.serverStart === this.#serverStart;
+  }
+
+  #nextName(): RowName {
+    return this.#tickets.nameOf(++this.#lastId, secret);
+  }
+
+  #start(spares: number): ResultOf<"start"> {
+    const states = [...this.#states.values()].flatMap(({ sequence, record, atMs }) =>
+      record === undefined ? [] : { sequence, record, ageMs: this.#world.nowMs - atMs },
+    );
+    const scheduled = states.map(({ record }) => rowIdOf(record.receiptFor));
+    const open = [...this.#open].filter((it) => it.state === "leased" || scheduled.includes(it.id));
+    const ended = [...this.#rows.values()]
+      .filter(({ state }) => state === "done" || state === "dead")
+      .sort((one, other) => one.stateAtMs - other.stateAtMs);
+    const rows = [...open, ...ended.slice(-recentOutcomes)].map((it) => this.#read(it, true));
+    return { rows, states, spareRows: Array.from({ length: spares }, () => this.#nextName()) };
+  }
+
+  #load({ lanes, knownIds, maxBytes }: Statement<"load">): ResultOf<"load"> {
+    const [known, sized] = [new Set(knownIds), this.#sizer(maxBytes)];
+    const ready = Map.groupBy(
+      this.#ready().filter(({ id }) => !known.has(id)),
+      ({ priority, key }) => `${priority}${key}`,
+    );
+    const found = lanes.flatMap(({ priority, key, fromUs, count }) =>
+      (ready.get(`${priority}${key}`) ?? []).filter((it) => it.fromUs >= fromUs).slice(0, count),
+    );
+    const rows = found.map((row) => {
+      if (row.orderingKey === undefined || this.#firstOf(row.orderingKey) === row)
+        return sized(row);
+      row.state = "blocked";
+      return this.#read(row, false);
+    });
+    return { rows };
+  }
+
+  #write({ rows, states }: Statement<"write">): ResultOf<"write"> {
+    for (const state of states)
+      this.#states.set(state.sequence, { ...state, atMs: this.#world.nowMs });
+    const keys = rows.flatMap((change) => this.#change(change) ?? []);
+    const freed = keys.flatMap((key) => {
+      const first = this.#firstOf(key);
+      if (first?.state !== "blocked") return [];
+      first.state = "ready";
+      return laneOf(first);
+    });
+    return { freed, spareRows: rows.filter(({ isNew }) => isNew).map(() => this.#nextName()) };
+  }
+
+  /** @returns the ordering key that the row has left. */
+  #change({ id, sequence, record, isNew, isHeld, isRedriven }: RowChange): string | undefined {
+    const { nowMs } = this.#world;
+    if (isNew && record !== undefined) {
+      const { request, priority, ticket } = record;
+      this.insert({ request, priority, key: "" }, { id, ticket }).commit();
+    }
+    const row = this.#rows.get(id);
+    if (row === undefined || record === undefined) throw new Error(`the row ${id} is gone`);
+    Object.assign(row, { state: record.state, sequence, recordedAtMs: nowMs });
+    row.stateAtMs = nowMs + (record.state === "delayed" ? record.readyInMs : 0);
+    row.record = itemCodec.encode(record);
+    if (isHeld || isRedriven) row.fromUs = Math.round(nowMs * 1_000);
+    if (isRedriven) row.position = ++this.#lastId;
+    if (isOpen(row)) this.#open.add(row);
+    else this.#open.delete(row);
+    return isRedriven || !isOpen(row) ? row.orderingKey : undefined;
+  }
+
+  #survey(cursors: Statement<"survey">["cursors"]): ResultOf<"survey"> {
+    const { nowMs } = this.#world;
+    const overdueIds: number[] = [];
+    for (const row of this.#open) {
+      if (row.state === "delayed" && row.stateAtMs <= nowMs) row.state = "ready";
+      if (row.deadlineAtMs <= nowMs && isWaiting(row)) overdueIds.push(row.id);
+    }
+    const byPriority = Map.groupBy(this.#ready(), ({ priority }) => priority);
+    const lanes = cursors.flatMap(({ priority, key: after }) => {
+      const byKey = Map.groupBy(byPriority.get(priority) ?? [], ({ key }) => key);
+      const keys = [...byKey.keys()].sort();
+      const later = keys.filter((key) => after === undefined || key > after);
+      const page = [...later, ...keys.slice(0, keys.length - later.length)].slice(0, pageLanes);
+      return page.flatMap((key) => byKey.get(key)?.slice(0, 1).map(laneOf) ?? []);
+    });
+    return { lanes, overdueIds, hasMoreDue: false };
+  }
+
+  #ready(): StoredRow[] {
+    const ready = [...this.#open].filter(({ state }) => state === "ready");
+    return ready.sort((one, other) => one.fromUs - other.fromUs || one.id - other.id);
+  }
+
+  #firstOf(key: string): StoredRow | undefined {
+    const own = [...this.#open].filter(({ orderingKey }) => orderingKey === key);
+    return own.sort((one, other) => one.position - other.position)[0];
+  }
+
+  /** Reads rows with their items while there is room, and the first in any case. */
+  #sizer(maxBytes: number): (row: StoredRow) => Row {
+    let bytes = 0;
+    return (row) => {
+      const fits = bytes === 0 || bytes + row.request.length <= maxBytes;
+      bytes += row.request.length;
+      return this.#read(row, fits);
+    };
+  }
+
+  #read(row: StoredRow, hasItem: boolean): Row {
+    const { id, state, priority, key, fromUs, recordedAtMs, deadlineAtMs, record } = row;
+    const columns = {
+      ...{ id, secret, state, priority, fairness_key: key, ready_us: fromUs, has_item: hasItem },
+      age_ms: this.#world.nowMs - recordedAtMs,
+      ready_in_ms: fromUs / 1_000 - recordedAtMs,
+      due_in_ms: state === "delayed" ? row.stateAtMs - recordedAtMs : null,
+      deadline_in_ms: deadlineAtMs === Infinity ? null : deadlineAtMs - recordedAtMs,
+      ...{ run_at_ms: null, contract_tag: 0, idempotency_key: null, traceparent: null },
+      sequence: row.sequence ?? null,
+      ordering_key: row.orderingKey ?? null,
+      request: Buffer.from(row.request),
+      record: record === undefined ? null : Buffer.from(record),
+    };
+    return rowOf(columns, this.#tickets, () => ({ problem: "no row of the model is JSON" }));
+  }
+}

@@ -1,0 +1,146 @@
+/** A pod whose queue is in the model of a table: a `WindowPod`, and its way to the database. */
+import type { Member, Term } from "../../../sidecar/terms/queue-term.ts";
+import { Tickets } from "../../../sidecar/work/core/ticket.ts";
+import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
+import type { QueuePodEffect, QueuePodInput } from "../../../sidecar/work/replication/index.ts";
+import {
+  type EndedStatement,
+  rowTickets,
+  type Statement,
+  type TableEffect,
+  type TableInput,
+  WindowPod,
+  windowOptions,
+} from "../../../sidecar/work/window/index.ts";
+import { ConnectedPod, skewedSchedule } from "../replication/connected-pod.ts";
+import { contract, demandName, type Dependencies } from "../replication/dependencies.ts";
+import { Ticker } from "../replication/ticker.ts";
+import type { TableModel } from "./table-model.ts";
+
+/** The id of the database in the network. */
+export const databaseId = "database";
+
+const timeoutMs = 10_000;
+const resendMs = 300;
+
+export interface TableDependencies extends Dependencies {
+  readonly table: TableModel;
+  /** Tells the workers of a primary. */
+  readonly announce: (term: Term) => void;
+}
+
+export class TablePod extends ConnectedPod {
+  readonly engine: WindowPod;
+  readonly hurtUntilMs = Infinity;
+  readonly #dependencies: TableDependencies;
+  readonly #ticker: Ticker<QueuePodInput | TableInput, QueuePodEffect | TableEffect>;
+  readonly #visits = new Map<number, (sequence: number) => void>();
+  #lastNumber = 0;
+
+  constructor(self: Member, dependencies: TableDependencies) {
+    super(self, dependencies);
+    this.#dependencies = dependencies;
+    const { calendar, schedules } = skewedSchedule(dependencies);
+    const options = { ...dependencies.options, schedules };
+    const random = dependencies.random.fork();
+    const newTickets = () => new Tickets(self, new Uint8Array(16), demandName);
+    this.engine = new WindowPod({
+      ...{ self, random, tickets: newTickets(), options: () => options, ownTerms: () => 0 },
+      createQueue: (queueId, scheduledTicket) => {
+        const tickets = newTickets();
+        tickets.skip(Math.floor(random.next() * rowTickets.offset));
+        return new DemandQueue(
+          { name: demandName, contract, options: windowOptions(options) },
+          {
+            ...{ self, tickets, random, queueId, calendar, scheduledTicket },
+            digestOf: () => "",
+            compareContracts: () => ({ difference: undefined, isVerified: true }),
+          },
+        );
+      },
+    });
+    this.#ticker = new Ticker(this.engine, this, dependencies.gatherMs, (effects) => {
+      for (const effect of effects) this.#perform(effect);
+      if (this.engine.isDrained) this.world.after(200, () => this.end());
+    });
+    this.handle({ type: "added" });
+  }
+
+  handle(input: QueuePodInput | TableInput): void {
+    this.#ticker.handle(input);
+  }
+
+  /** Its process ends. The other ends of its connections notice that after this time. */
+  end(noticeMs = () => 1): void {
+    if (!this.isAlive) return;
+    this.isAlive = false;
+    this.#dependencies.network.reset(this, noticeMs);
+  }
+
+  /** Visits a row as a call does, and may cancel its item. Only a primary does anything. */
+  visit(id: number, cancels: boolean): void {
+    const { queue } = this.engine;
+    const visit = ++this.#lastNumber;
+    this.#visits.set(visit, (sequence) => {
+      if (cancels && this.engine.queue === queue)
+        this.handle({ type: "cancel", call: visit, sequence });
+    });
+    this.handle({ type: "visit", visit, ids: [id] });
+  }
+
+  #perform(effect: QueuePodEffect | TableEffect): void {
+    if (effect.type === "statement") this.#send(effect.statement);
+    else if (effect.type === "visited") {
+      const { visit, sequences: [sequence] = [] } = effect;
+      if (sequence !== undefined) this.#visits.get(visit)?.(sequence);
+      const leave = () => this.run(() => this.handle({ type: "leave", visit }));
+      this.world.after(this.#dependencies.random.integer(0, 300), leave);
+    } else if (effect.type === "reportChanged") {
+      const { term } = this.engine.report();
+      if (term !== undefined) this.#dependencies.announce(term);
+    } else this.carry(effect, 1);
+  }
+
+  /** A statement that is held up may arrive after its timeout, and is then still committed. */
+  #send(statement: Statement): void {
+    const { table } = this.#dependencies;
+    let hasEnded = false;
+    const end = (ended: EndedStatement): void => {
+      if (hasEnded) return;
+      hasEnded = true;
+      cancelTimeout();
+      this.run(() => this.handle({ type: "statementEnded", ...ended }));
+    };
+    const cancelTimeout = this.world.after(timeoutMs, () => end(failed(statement)));
+    this.#travel(this.id, databaseId, () => {
+      const ended =
+        statement.name === "claim" ? table.claim(this.self, statement) : table.run(statement);
+      if (statement.name === "write") {
+        const { term, rows } = statement;
+        const changes = () => rows.map(({ id, record }) => `${id} ${record?.state}`).join(", ");
+        const verb = ended.result === undefined ? "is fenced" : "writes";
+        if (rows.length > 0) this.world.note(() => `${this.id} ${verb} in ${term}: ${changes()}`);
+      }
+      this.#travel(databaseId, this.id, () => end(ended));
+    });
+  }
+
+  #travel(
+    from: string,
+    to: string,
+    arrive: () => void,
+    lostAtMs = this.world.nowMs + 15_000,
+  ): void {
+    const { network } = this.#dependencies;
+    this.world.after(network.delayMs() / 4, () => {
+      if (!network.isCut(from, to)) arrive();
+      else if (this.world.nowMs < lostAtMs) {
+        this.world.after(resendMs, () => this.#travel(from, to, arrive, lostAtMs));
+      }
+    });
+  }
+}
+
+function failed<Name extends Statement["name"]>(statement: Statement<Name>): EndedStatement<Name> {
+  return { name: statement.name, statement, result: undefined };
+}

@@ -1,0 +1,108 @@
+/** The producers and workers of the torture. They run in its process, which no fault hits. */
+import { setTimeout as delay } from "node:timers/promises";
+import pg from "pg";
+import type { Json } from "../support/manifests.ts";
+import type { PostgresNodes } from "../support/postgres-nodes.ts";
+import type { AddLine, LeaseLine } from "../support/queue-history.ts";
+import type { SeededRandom } from "../support/seeded-random.ts";
+
+export const demand = "mails";
+
+export class Load {
+  readonly adds: AddLine[] = [];
+  readonly leases: LeaseLine[] = [];
+  readonly rolledBack = new Set<string>();
+  /** When a worker first learned that the queue had stored the result, by ticket. */
+  readonly doneAtMs = new Map<string, number>();
+  readonly #nodes: PostgresNodes;
+  readonly #random: SeededRandom;
+  readonly #producers: Promise<void>[] = [];
+  #lastKey = 0;
+  #isAdding = true;
+  #isWorking = true;
+
+  constructor(nodes: PostgresNodes, random: SeededRandom) {
+    this.#nodes = nodes;
+    this.#random = random;
+  }
+
+  /** Stores orders with their items. One in five transactions is rolled back. */
+  addInSql(uri: string): void {
+    const pool = new pg.Pool({ connectionString: uri, max: 1, query_timeout: 15_000 });
+    pool.on("error", () => undefined).on("connect", (it) => it.on("error", () => undefined));
+    const add = async (key: string, orderingKey: string | null): Promise<string | undefined> => {
+      const client = await pool.connect();
+      try {
+        await client.query("begin");
+        await client.query("insert into orders values ($1)", [key]);
+        const { rows } = await client.query(
+          "select spillway.add($1, $2, ordering_key => $3, fairness_key => $4)",
+          [demand, { key, orderingKey }, orderingKey, this.#random.pick(["x", "y", "z"])],
+        );
+        // Other transactions commit meanwhile.
+        await delay(this.#random.pick([0, 0, 0, 300]));
+        const isKept = this.#random.chance(0.8);
+        if (!isKept) this.rolledBack.add(key);
+        await client.query(isKept ? "commit" : "rollback");
+        client.release();
+        return isKept ? rows[0].add : undefined;
+      } catch (error) {
+        client.release(true);
+        throw error;
+      }
+    };
+    this.#producers.push(this.#produce("SQL", add).finally(() => pool.end()));
+  }
+
+  addAt(node: string): void {
+    const add = async (key: string, orderingKey: string | null): Promise<string | undefined> => {
+      const headers = orderingKey === null ? {} : { "spillway-ordering-key": orderingKey };
+      const route = `POST /v1/demands/${demand}/items`;
+      return (await this.#nodes.call(node, route, { key, orderingKey }, headers)).ticket;
+    };
+    this.#producers.push(this.#produce(node, add));
+  }
+
+  /** Runs one slot. */
+  async workAt(node: string): Promise<void> {
+    const call = (route: string, body: Json): Promise<Json> =>
+      this.#nodes.call(node, `POST /v1/${route}`, body).catch(() => ({}));
+    while (this.#isWorking) {
+      const [item] = (await call(`capabilities/${demand}/pull`, { wait: "5s" })).items ?? [];
+      const fromMs = Date.now();
+      await delay(item === undefined ? 100 : this.#random.pick([5, 5, 20, 20, 50, 400]));
+      if (item === undefined) continue;
+      const { ticket, lease, request } = item;
+      const [isWorked, untilMs] = [this.#random.chance(0.95), Date.now()];
+      const { state } = await call(`leases/${lease}/${isWorked ? "complete" : "fail"}`, {});
+      if (state === "done" && !this.doneAtMs.has(ticket)) this.doneAtMs.set(ticket, Date.now());
+      // A settlement that succeeds proves that the lease was valid when the call began.
+      const times = { fromMs, validUntilMs: state === undefined ? fromMs : untilMs };
+      const keys = { key: request.key, orderingKey: request.orderingKey ?? "" };
+      this.leases.push({ what: "lease", ticket, ...keys, ...times, isWorked });
+    }
+  }
+
+  async stopAdding(): Promise<void> {
+    this.#isAdding = false;
+    await Promise.all(this.#producers);
+  }
+
+  stopWorking(): void {
+    this.#isWorking = false;
+  }
+
+  async #produce(
+    pod: string,
+    add: (key: string, orderingKey: string | null) => Promise<string | undefined>,
+  ): Promise<void> {
+    while (this.#isAdding) {
+      const [key, atMs] = [`order-${++this.#lastKey}`, Date.now()];
+      const orderingKey = this.#random.pick([null, null, null, ..."abcdefgh"]);
+      const ticket = await add(key, orderingKey).catch(() => undefined);
+      const times = { atMs, notBeforeMs: atMs, tookMs: Date.now() - atMs };
+      this.adds.push({ what: "add", pod, key, ...times, ...(ticket && { ticket }) });
+      await delay(this.#random.integer(100, 600));
+    }
+  }
+}

@@ -1,0 +1,167 @@
+/**
+ * Faults of a queue in PostgreSQL, on real sidecars and real servers. Each begins once work has
+ * resumed after the one before. The table `orders` says which transactions have committed.
+ */
+import { writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { eventually } from "../support/eventually.ts";
+import { PostgresNodes } from "../support/postgres-nodes.ts";
+import { postgresPassword } from "../support/postgres-server.ts";
+import * as history from "../support/queue-history.ts";
+import { SeededRandom } from "../support/seeded-random.ts";
+import type { TcpProxy } from "../support/tcp-proxy.ts";
+import { TorturedDatabase } from "./postgres-database.ts";
+import { demand, Load } from "./postgres-load.ts";
+
+const workers = ["worker-1", "worker-2"];
+const [slots, maxRunning, leaseMs] = [4, 5, 8_000];
+
+/** By then another pod has the term. */
+const beyondTermMs = 7_500;
+
+const spec = {
+  desiredProviders: 2,
+  maxRunning: { demand: maxRunning },
+  lease: { duration: `${leaseMs}ms` },
+  retry: { maxAttempts: 100, backoff: { max: "2s" } },
+};
+
+interface Victims {
+  readonly nodes: PostgresNodes;
+  readonly database: TorturedDatabase;
+  readonly primary: string;
+  /** Between the primary and the database. */
+  readonly proxy: TcpProxy | undefined;
+  /** Waits until some more items are done. */
+  readonly progress: () => Promise<void>;
+}
+
+async function restart(nodes: PostgresNodes, names: string[], signal?: NodeJS.Signals) {
+  await Promise.all(names.map((name) => nodes.stop(name, signal)));
+  await Promise.all(names.map((name) => nodes.run(name)));
+}
+
+const faults: Readonly<Record<string, (victims: Victims) => Promise<void>>> = {
+  async "the primary is killed"({ nodes, primary, progress }) {
+    await nodes.stop(primary);
+    await progress();
+    await nodes.run(primary);
+  },
+  async "the primary's statements arrive late"({ proxy }) {
+    proxy?.freeze(["toTarget"]);
+    await delay(beyondTermMs + 1_500);
+    proxy?.thaw();
+  },
+  "the primary stops": ({ nodes, primary }) => restart(nodes, [primary], "SIGTERM"),
+  async "the primary freezes"({ nodes, primary }) {
+    nodes.signal(primary, "SIGSTOP");
+    await delay(beyondTermMs);
+    nodes.signal(primary, "SIGCONT");
+  },
+  async "the database crashes"({ database: { server } }) {
+    await server.crash();
+    await server.resume();
+  },
+  "all sidecars are killed": ({ nodes }) => restart(nodes, [...nodes.producers, ...workers]),
+  "a synchronous replica is promoted": ({ database, progress }) => database.failOver(progress),
+  async "the database is away for longer than a lease"({ database: { server } }) {
+    await server.crash();
+    await delay(leaseMs + 1_000);
+    await server.resume();
+  },
+};
+
+export interface PostgresPlan {
+  readonly faults: number;
+  readonly seed: number;
+  /** Without the fence, the torture must fail. */
+  readonly hasFence: boolean;
+  readonly print: (line: string) => void;
+}
+
+/** @returns whether every promise was kept. */
+export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
+  const database = await TorturedDatabase.start(plan.hasFence);
+  const ways = { a: await database.open("direct"), b: await database.open("PgBouncer") };
+  const uris = { a: ways.a.uri, b: ways.b.uri, "worker-1": undefined, "worker-2": undefined };
+  const demands = { [demand]: spec };
+  const nodes = await PostgresNodes.start({ nodes: uris, demands, concurrency: slots });
+  const load = new Load(nodes, new SeededRandom(plan.seed));
+  const wrong: string[] = [];
+  try {
+    await nodes.primaryOf(demand);
+    for (const way of ["direct", "PgBouncer"] as const)
+      load.addInSql((await database.open(way)).uri);
+    for (const name of nodes.producers) load.addAt(name);
+    for (let slot = 0; slot < 2 * slots; slot++) void load.workAt(workers[slot % 2] ?? "");
+    await inflict(plan, { nodes, database, load, proxies: { a: ways.a.proxy, b: ways.b.proxy } });
+    await load.stopAdding();
+    const open = "select from spillway.items where state < 'done' limit 1";
+    const isEmpty = async () => (await database.server.poolOf("shop").query(open)).rowCount === 0;
+    await eventually(isEmpty, { what: "the end of all rows", intervalMs: 500 });
+  } catch (error) {
+    wrong.push(String(error));
+  }
+  await load.stopAdding();
+  load.stopWorking();
+  const { rows } = await database.server.poolOf("shop").query("select key from orders");
+  await nodes.remove();
+  await database.remove();
+  wrong.push(...violationsOf(load, new Set(rows.map(({ key }) => key)), nodes.log));
+  for (const it of wrong.slice(0, 20)) plan.print(`wrong: ${it}`);
+  const logFile = join(tmpdir(), `spillway-postgres-${process.pid}.log`);
+  if (wrong.length > 0) writeFileSync(logFile, nodes.log);
+  if (wrong.length > 0) plan.print(`The sidecars' log is ${logFile}`);
+  const acknowledged = load.adds.filter(({ ticket }) => ticket !== undefined).length;
+  plan.print(
+    `${plan.faults} faults, ${acknowledged} adds acknowledged, ${load.rolledBack.size} rolled back, ` +
+      `${load.leases.length} attempts, ${wrong.length} wrong`,
+  );
+  return wrong.length === 0;
+}
+
+async function inflict(
+  plan: PostgresPlan,
+  parts: Pick<Victims, "nodes" | "database"> & { load: Load; proxies: Record<string, TcpProxy> },
+): Promise<void> {
+  const { nodes, load, proxies } = parts;
+  const progress = async (): Promise<void> => {
+    const goal = load.doneAtMs.size + 15;
+    await eventually(() => load.doneAtMs.size >= goal, { what: "progress" });
+  };
+  const all = Object.entries(faults);
+  await progress();
+  for (let number = 0; number < plan.faults; number++) {
+    const [name, fault] = all[number % all.length] ?? [];
+    const [primary, startMs] = [await nodes.primaryOf(demand), Date.now()];
+    await fault?.({ ...parts, primary, proxy: proxies[primary], progress });
+    await progress();
+    const way = primary === "b" ? "through PgBouncer" : "direct";
+    plan.print(`${number + 1}: ${name} (${way}), ${Date.now() - startMs} ms`);
+  }
+}
+
+function violationsOf(load: Load, committed: ReadonlySet<string>, log: string): string[] {
+  const seen = history.historyOf([...load.adds, ...load.leases]);
+  const worked = new Set(seen.leases.flatMap(({ key, isWorked }) => (isWorked ? key : [])));
+  const ofSql = new Set(seen.adds.flatMap(({ key, pod }) => (pod === "SQL" ? key : [])));
+  const phantoms = seen.leases.filter(({ key }) => ofSql.has(key) && !committed.has(key));
+  const late = seen.leases.filter((it) => it.fromMs > (load.doneAtMs.get(it.ticket) ?? Infinity));
+  const isBug = (line: string) =>
+    /"level":"(error|fatal)"/.test(line) && !line.includes("database");
+  return [
+    ...[...committed]
+      .filter((key) => !worked.has(key))
+      .map((key) => `${key} was committed, and never done`),
+    ...phantoms.map(({ key }) => `${key} ran, although its transaction did not commit`),
+    ...late.map(({ key }) => `${key} ran again after its result was stored`),
+    ...history.lostItems(seen),
+    ...history.keysWithTwoTickets(seen),
+    ...history.itemsOutOfOrder(seen),
+    ...history.overlappingLeases(seen, maxRunning),
+    ...log.split("\n").filter(isBug),
+    ...(log.includes(postgresPassword) ? ["a sidecar has logged the password"] : []),
+  ];
+}
