@@ -32,7 +32,8 @@ const containers = (count: number): object => ({
 
 const knownAnnotations =
   "spillway.dev/shm-size, spillway.dev/http-port, spillway.dev/log-level, " +
-  "spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume";
+  "spillway.dev/memory-limit, spillway.dev/cpu-request, spillway.dev/state-volume, " +
+  "spillway.dev/postgres-secret";
 
 const malformed = (what: string, value: string, words: string): string =>
   `${what} is malformed: "${value}". Write ${words}.`;
@@ -121,6 +122,11 @@ export const markRefusals: readonly InjectionRefusal[] = [
     name: "an invalid name of a volume",
     pod: annotated("state-volume", "Data"),
     says: malformed("annotation spillway.dev/state-volume", "Data", "the name of a volume"),
+  },
+  {
+    name: "an invalid name of a Secret",
+    pod: annotated("postgres-secret", "Shop"),
+    says: malformed("annotation spillway.dev/postgres-secret", "Shop", "the name of a Secret"),
   },
 ];
 

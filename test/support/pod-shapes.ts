@@ -47,6 +47,7 @@ export const podShapes: readonly { readonly name: string; readonly pod: Json }[]
     pod: plainPod({ automountServiceAccountToken: false, volumes: own.volumes }),
   },
   { name: "labels of its own", pod: plainPod({}, { labels: { app: "web" } }) },
+  { name: "a database", pod: annotated({ "spillway.dev/postgres-secret": "shop-db" }) },
   { name: "annotations of its own", pod: annotated({ team: "images" }) },
   {
     name: "labels and annotations, empty ones too",

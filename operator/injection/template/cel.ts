@@ -100,6 +100,8 @@ function patchesOf(edit: Edit, root: Root): string[] {
 
 /** The steps that create an edit's map or list and its missing parents, outermost first. */
 function parentSteps(edit: Edit, root: Root): Step[] {
+  // All steps look at the pod as it came, so a second one would empty the list again.
+  if ("ifAnnotated" in edit) return [];
   const path = pathOf(edit);
   const outer = path.slice(1, -1).map((_, index) => {
     const parent = path.slice(0, index + 2);

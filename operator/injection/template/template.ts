@@ -83,7 +83,7 @@ export type Edit =
       readonly members: readonly Value[];
       /** Prepends instead of appending. */
       readonly first?: true;
-      /** The members are added only to a pod with this annotation. */
+      /** Only a pod with this annotation gets the members. An earlier edit must make the list. */
       readonly ifAnnotated?: string;
     };
 

@@ -53,7 +53,7 @@ describe("an item of another pod of the Demand", () => {
     const { cluster, first, second, worker, ticket, at } = await twoPods();
     const work = workOf(second);
     const explained = await at(work.explain(ticket));
-    expect(explained).toEqual(first.node.demands.explain(ticket));
+    expect(explained).toEqual(await first.node.demands.explain(ticket));
     const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
     const item = await cluster.pull(worker, "echo");
     await at(worker.node.capabilities.settle(item.lease, { kind: "reject", error }));
