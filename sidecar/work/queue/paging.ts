@@ -26,6 +26,10 @@ export class Paging {
     return ready + delayed;
   }
 
+  get hasLeases(): boolean {
+    return this.#state.store.counts().leased > 0;
+  }
+
   /** A sequence that no item has. Those of earlier terms may be anywhere. */
   nextSequence(): number {
     const { tickets, store } = this.#state;

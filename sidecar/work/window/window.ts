@@ -282,7 +282,8 @@ export class Window {
     }
     const used = this.queue.bytes.open;
     // Leased items count too, because the next primary must load them all.
-    const lanes = used < max + Math.min(max, maxLoadBytes) ? this.#lanes.plan({ used, max }) : [];
+    const isFull = used >= max + Math.min(max, maxLoadBytes) && this.queue.paging.hasLeases;
+    const lanes = isFull ? [] : this.#lanes.plan({ used, max });
     if (lanes.length === 0) return undefined;
     const maxBytes = Math.max(0, Math.min(maxLoadBytes, max - used));
     return { name: "load", term: this.#term, lanes, knownIds: this.#rows.openIds, maxBytes };

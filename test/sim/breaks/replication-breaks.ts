@@ -47,10 +47,10 @@ export const replicationBreaks: readonly SourceBreak[] = [
     name: "renewals-do-not-wait",
     checker: "overlap",
     firstSeed: 62,
-    file: `${folder}primary.ts`,
-    from: "    this.#uncommitted.add(effects, { tick: this.#tick, write: this.#log?.lastWrite ?? 0 });",
+    file: "sidecar/work/queue/held-effects.ts",
+    from: "    this.#uncommitted.add(effects, position);",
     to: `const isRenewal = (it) => it.message?.kind.case === "renewed";
-      this.#uncommitted.add(effects.filter((it) => !isRenewal(it)), { tick: this.#tick, write: 0 });
+      this.#uncommitted.add(effects.filter((it) => !isRenewal(it)), position);
       const release = UncommittedEffects.prototype.release.bind(this.#uncommitted);
       const early = effects.filter(isRenewal);
       this.#uncommitted.release = (at) => [...early.splice(0), ...release(at)];`,
@@ -234,7 +234,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     name: "held-grants-are-not-counted",
     checker: "rate",
     firstSeed: 4,
-    file: `${folder}primary.ts`,
+    file: "sidecar/work/queue/held-effects.ts",
     from: "queue.holdGrants();",
     to: "",
   },
