@@ -139,7 +139,9 @@ function additionSteps(edit: Edit, root: Root): Step[] {
       by === undefined
         ? `${value} in ${list}`
         : `${list}.exists(m, ${isSame(`m.${by}`, keyOf(member, by), isPath)})`;
-    const isDone = annotation ? `(!(${conditionInCel({ annotation })}) || ${isThere})` : isThere;
+    // A match condition uses this too, and has no variables.
+    const isAsked = `${literal(annotation ?? "")} in object.metadata.?annotations.orValue({})`;
+    const isDone = annotation ? `(!(${isAsked}) || ${isThere})` : isThere;
     return { isDone, patch: patchInCel(root, [...path, first === true ? 0 : "-"], value) };
   });
 }
