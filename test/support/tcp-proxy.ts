@@ -44,7 +44,11 @@ export class TcpProxy {
 
   /** Resets every connection, as the kernel does for a killed process that had unread bytes. */
   cut(): void {
-    for (const socket of this.#sockets.keys()) socket.resetAndDestroy();
+    for (const socket of this.#sockets.keys()) {
+      // Node cannot reset a socket that is sending its FIN, and then never finishes its exit.
+      if (socket.writableEnded) socket.destroy();
+      else socket.resetAndDestroy();
+    }
   }
 
   /** Closes every connection with a FIN, as the kernel does for a killed process on loopback. */

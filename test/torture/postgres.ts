@@ -150,7 +150,7 @@ function violationsOf(load: Load, committed: ReadonlySet<string>, log: string): 
   const phantoms = seen.leases.filter(({ key }) => ofSql.has(key) && !committed.has(key));
   const late = seen.leases.filter((it) => it.fromMs > (load.doneAtMs.get(it.ticket) ?? Infinity));
   const isBug = (line: string) =>
-    /"level":"(error|fatal)"/.test(line) && !line.includes("database");
+    /"level":"(error|fatal)"/.test(line) && !/database cannot be used|node is alone/.test(line);
   return [
     ...[...committed]
       .filter((key) => !worked.has(key))
