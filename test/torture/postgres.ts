@@ -49,7 +49,16 @@ const faults: Readonly<Record<string, (victims: Victims) => Promise<void>>> = {
     await progress();
     await nodes.run(primary);
   },
-  async "the primary's statements arrive late"({ proxy }) {
+  async "the primary's statements arrive late"({ database, proxy, progress }) {
+    // With a backlog, the write that is held up has grants.
+    await database.server.poolOf("shop").query(
+      `with added as (
+        insert into orders select gen_random_uuid() from generate_series(1, 150) returning key)
+      select spillway.add($1, jsonb_build_object('key', key)) from added`,
+      [demand],
+    );
+    await progress();
+    await progress();
     proxy?.freeze(["toTarget"]);
     await delay(beyondTermMs + 1_500);
     proxy?.thaw();

@@ -1,4 +1,4 @@
-/** What each kind of pod with a queue does on the network: its channels, and its messages to pods. */
+/** What any pod with a queue does on the network: its channels, and its messages to pods. */
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import {
   type ToDemand,
