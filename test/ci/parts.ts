@@ -57,7 +57,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   ],
   postgres: [
     "npm run torture -- postgres",
-    "npm run torture -- postgres --kills 20 --without-fence | grep -E 'ran again|ran before'",
+    "npm run torture -- postgres --kills 20 --without-fence | grep 'its result was stored'",
     "POSTGRES_PROGRAMS=$NEWEST_POSTGRES/bin npm run test:programs -- postgres/ clients/contract",
   ],
   // This only checks that the benchmarks run. Their speed on a shared machine means little.

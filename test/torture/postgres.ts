@@ -116,6 +116,14 @@ export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
   await load.stopAdding();
   load.stopWorking();
   const { rows } = await database.server.poolOf("shop").query("select key from orders");
+  const notDone = await database.server.poolOf("shop").query(
+    `select spillway.ticket('${demand}', id, secret) as ticket, state
+      from spillway.items where state <> 'done'`,
+  );
+  for (const { ticket, state } of notDone.rows) {
+    const stored = load.doneAtMs.has(ticket) ? ", although its result was stored" : "";
+    wrong.push(`the item ${ticket} is ${state}${stored}`);
+  }
   await nodes.remove();
   await database.remove();
   wrong.push(...violationsOf(load, new Set(rows.map(({ key }) => key)), nodes.log));
