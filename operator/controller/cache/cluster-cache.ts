@@ -120,7 +120,12 @@ export class ClusterCache extends Caches {
 
   /** Unix time on a clock that never goes back. Reconciles use this time. */
   nowMs(): number {
-    return this.#components.dependencies.clock.nowMs() + this.#originMs;
+    return this.epochMsOf(this.#components.dependencies.clock.nowMs());
+  }
+
+  /** Converts a time of the monotonic clock, such as those of a `SidecarState`. */
+  epochMsOf(monotonicMs: number): number {
+    return monotonicMs + this.#originMs;
   }
 
   /** Remembers a removed pod for a while, because its work may still count as unknown or lost. */

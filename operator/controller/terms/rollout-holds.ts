@@ -33,6 +33,9 @@ const pollMs = 200;
 /** The period once a wait has needed an event. */
 const slowPollMs = 1_000;
 
+/** A sidecar on a busy node loses its stream for some seconds, and that must release no pod. */
+const heardForMs = 60_000;
+
 export class RolloutHolds {
   readonly #components: RolloutHoldsComponents;
   /** By the uid of the pod. `sinceMs` is Infinity until its sidecar has attached. */
@@ -93,8 +96,12 @@ export class RolloutHolds {
     const served = [...routes].flatMap((route) => cluster.demandsOf(route));
     // A release is final, so a new leader does not decide it before it knows the members.
     const isNewLeader = cluster.nowMs() < terms.reconnectedAtMs;
-    const isHeard = (nodeId: string): boolean =>
-      isNewLeader || sidecars.stateOf(nodeId)?.attached === true;
+    const isHeard = (nodeId: string): boolean => {
+      const { attached = false, incarnation, sinceMs = 0 } = sidecars.stateOf(nodeId) ?? {};
+      const isRecent =
+        incarnation !== undefined && cluster.nowMs() - cluster.epochMsOf(sinceMs) < heardForMs;
+      return isNewLeader || attached || isRecent;
+    };
     for (const demand of new Set([...demands, ...served])) {
       const { isReplicated, dedicated, hasStandbys } = demand.cachedSpec?.summary ?? {};
       const [notice, isProducer] = [terms.noticeOf(demand), doesSelect(demand, cached)];

@@ -7,8 +7,9 @@
  * stay. The operator decides that here, and tells the sidecar with its configuration.
  *
  * Waiting must never cause an outage. So no pod waits if its workload has no ready pod, or for a
- * queue whose members the operator does not hear. The sidecar itself gives up after 10 minutes, and
- * never waits again once it was ready or has restarted (sidecar/process/readiness-hold.ts).
+ * queue whose members the operator has not heard for a minute. The sidecar itself gives up after 10
+ * minutes, and never waits again once it was ready or has restarted
+ * (sidecar/process/readiness-hold.ts).
  */
 import { drawbackOf, isMemberOf } from "../../../sidecar/terms/members.ts";
 import type { DemandPod } from "../../../sidecar/terms/queue-term.ts";

@@ -141,3 +141,20 @@ test("a new leader holds a pod until the members have had time to connect", asyn
   await rig.time.elapse(15_000);
   await rig.until(() => !isHeld(started), "the release");
 });
+
+test("a pod stays held for a minute after the primary has lost its stream", async () => {
+  const [primary, started] = [putPod("web-1"), putPod("web-2", { isReady: false })];
+  putDemand({ primary });
+  await rig.lead();
+  reports(primary, { isReleased: true });
+  reports(started);
+  await isAssigned(started);
+  await rig.time.elapse(60_000);
+  const report = create(ReportSchema, { isReleased: true });
+  const lost = { incarnation: 1n, attached: false, sinceMs: rig.time.nowMs() };
+  rig.sidecars.reports(primary.uid, demandUid, report, lost);
+  await rig.time.elapse(50_000);
+  expect(isHeld(started)).toBe(true);
+  await rig.time.elapse(15_000);
+  await rig.until(() => !isHeld(started), "the release");
+});
