@@ -16,7 +16,8 @@ import { TableModel } from "./table-model.ts";
 import { databaseId, type TableDependencies, TablePod } from "./table-pod.ts";
 
 const busyUntilMs = 60_000;
-const endAtMs = 900_000;
+/** Some jobs take 40 s, and those of one ordering key run one after the other. */
+const endAtMs = 1_800_000;
 const hourMs = 3_600_000;
 
 /** The application, which adds in SQL and awaits no outcome. */
