@@ -1,4 +1,4 @@
-/** Validates idempotency keys, ordering keys and submitters, for every API. */
+/** Validates keys, submitters and kinds, for every API. */
 
 /** Unicode characters, not bytes. */
 export const maxKeyLength = 256;
@@ -13,4 +13,14 @@ export function validateKey(name: string, key: string | undefined): string | und
   const { length } = key.replaceAll(/[\u{10000}-\u{10ffff}]/gu, "_");
   if (length > 0 && length <= maxKeyLength) return undefined;
   return `${name} has ${length} characters. It must have 1 to ${maxKeyLength}.`;
+}
+
+/** A kind stands in headers and in the labels of metrics, so it has few characters. */
+export const kindForm = { pattern: /^[-\w.:/]{1,64}$/, maxLength: 64 } as const;
+
+/** @returns an error message, or undefined for a valid or absent kind. */
+export function validateKind(kind: string | undefined): string | undefined {
+  if (kind === undefined || kindForm.pattern.test(kind)) return undefined;
+  const shown = JSON.stringify(kind.slice(0, 80).toWellFormed());
+  return `kind is ${shown}. Use 1 to ${kindForm.maxLength} characters: letters, digits and _-.:/`;
 }

@@ -24,8 +24,8 @@ export const apiLimits = {
   /** The window of one gRPC stream: commands without a response, and their bytes. */
   windowCommands: 1_000,
   windowBytes: 8 * 1024 * 1024,
-  /** Lookups of one gRPC stream whose response has not been sent. Each may hold a result. */
-  pendingLookups: 32,
+  /** Calls of one gRPC stream whose response has not been sent. Each may hold a result. */
+  pendingCalls: 32,
   /** Characters of a heartbeat's progress. */
   progressLength: 256,
   /** Items that one call adds, or leases that one call settles. */

@@ -6,16 +6,19 @@ import {
 } from "../../proto/gen/spillway/queues/v1/report_pb.ts";
 
 /** A message without the fields of protobuf-es. For these messages it is their JSON mapping. */
-type Plain<T> = T extends readonly (infer Element)[]
+export type Plain<T> = T extends readonly (infer Element)[]
   ? readonly Plain<Element>[]
   : { readonly [Name in keyof T as Exclude<Name, "$typeName" | "$unknown">]: Plain<T[Name]> };
 
 /** proto/spillway/queues/v1/report.proto describes the fields. */
-export interface DemandReport extends Omit<Plain<Message>, "schedules"> {
+export interface DemandReport extends Omit<Plain<Message>, RareList>, RareLists {
   readonly counts: ItemCounts;
-  /** Absent if there are none. */
-  readonly schedules?: Plain<Message["schedules"]> | undefined;
 }
+
+/** These lists are absent if they are empty. */
+const rareLists = ["schedules", "pauses", "kinds", "unknownKinds", "stalledBatches"] as const;
+type RareList = (typeof rareLists)[number];
+type RareLists = { readonly [Name in RareList]?: Plain<Message[Name]> | undefined };
 
 export type ItemCounts = NonNullable<Plain<Message>["counts"]>;
 export type DatabaseReport = NonNullable<DemandReport["database"]>;
@@ -25,6 +28,11 @@ export type ReplicationReport = NonNullable<DemandReport["replication"]>;
 export function demandReportOf(message: Message): DemandReport | undefined {
   if (message.counts === undefined) return undefined;
   const json: unknown = toJson(DemandReportSchema, message, { alwaysEmitImplicit: true });
-  const { schedules, ...report } = json as DemandReport;
-  return schedules?.length ? { ...report, schedules } : report;
+  return withoutEmptyLists(json as DemandReport);
+}
+
+export function withoutEmptyLists(report: DemandReport): DemandReport {
+  const copy = { ...report };
+  for (const name of rareLists) if (copy[name]?.length === 0) delete copy[name];
+  return copy;
 }

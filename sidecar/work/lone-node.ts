@@ -32,6 +32,7 @@ export function createLoneNode(
     placementRandom: { next: () => 0 },
     receiveBudget: new ByteBudget(2 ** 30),
     endsRemoved: true,
+    isOnlyNode: true,
     announceDemands() {},
   });
 }

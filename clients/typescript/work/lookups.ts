@@ -1,5 +1,5 @@
 /** The lookups and cancels of a producer. A repeat is harmless, so they are sent again. */
-import type { LookedUp, Lookup } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Call, Called } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { MessageCodec } from "../../../sidecar/contract/message-codec.ts";
 import { apiLimits } from "../../../sidecar/http/limits.ts";
 import { type ItemState, itemStates } from "../../../sidecar/work/core/item.ts";
@@ -28,7 +28,7 @@ const unreachable: SystemError = {
   message: `The sidecar has not responded to a lookup for ${timeoutMs / 1_000} s.`,
 };
 
-type Response = LookedUp["kind"];
+type Response = Called["kind"];
 
 interface Pending {
   readonly ticket: string;
@@ -41,7 +41,7 @@ export class Lookups {
   readonly #unsent = new Set<Pending>();
   /** A lookup that has timed out stays here, because the sidecar still counts it. */
   readonly #sent = new Map<bigint, Pending>();
-  #send: ((lookup: Lookup) => void) | undefined;
+  #send: ((call: Call) => void) | undefined;
   #refusal: SystemError | undefined;
   #isClosed = false;
   #lastNumber = 0n;
@@ -64,7 +64,7 @@ export class Lookups {
   }
 
   /** A stream has opened. */
-  connect(send: (lookup: Lookup) => void): void {
+  connect(send: (call: Call) => void): void {
     if (this.#isClosed) return;
     this.#send = send;
     this.#refusal = undefined;
@@ -82,7 +82,7 @@ export class Lookups {
     if (refusal !== undefined) for (const { end } of this.#unsent) end(refused(refusal));
   }
 
-  onResponse({ number, kind }: LookedUp): void {
+  onResponse({ number, kind }: Called): void {
     this.#sent.get(number)?.end(kind);
     this.#sent.delete(number);
     this.#flush();
@@ -90,12 +90,16 @@ export class Lookups {
 
   #flush(): void {
     for (const pending of this.#unsent) {
-      if (this.#send === undefined || this.#sent.size >= apiLimits.pendingLookups) return;
+      if (this.#send === undefined || this.#sent.size >= apiLimits.pendingCalls) return;
       const { ticket, cancel } = pending;
       const number = ++this.#lastNumber;
       this.#unsent.delete(pending);
       this.#sent.set(number, pending);
-      this.#send({ $typeName: "spillway.app.v1.Lookup", number, ticket, cancel });
+      this.#send({
+        $typeName: "spillway.app.v1.Call",
+        number,
+        kind: { case: cancel ? "cancel" : "lookup", value: ticket },
+      });
     }
   }
 }
@@ -131,7 +135,8 @@ export function itemStatusOf<Res>(
   throw error;
 }
 
-function errorOf({ value }: Exclude<Response, { case: "item" }>): ItemError {
+function errorOf(response: Response): ItemError {
+  const value = response.case === "refusal" ? response.value : undefined;
   return new ItemError(
     value ?? { code: "INTERNAL", message: "The response is of an unknown kind." },
   );

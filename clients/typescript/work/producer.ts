@@ -282,6 +282,7 @@ export class Producer {
       request,
       repeat: add.sendCount > 0,
       confirmedThrough: BigInt(this.#confirmedThrough),
+      keepExisting: false,
       withoutOutcome: !add.isWatched,
       idempotencyKey: options.idempotencyKey,
       orderingKey: options.orderingKey,
@@ -309,7 +310,7 @@ export class Producer {
   #onEvent({ kind }: ProduceEvent): void {
     if (kind.case === undefined) return;
     if (kind.case === "opened") return this.#onOpened(kind.value);
-    if (kind.case === "lookedUp") return this.lookups.onResponse(kind.value);
+    if (kind.case === "called") return this.lookups.onResponse(kind.value);
     const number = Number(kind.value.number);
     const add = this.#open.get(number);
     if (kind.case === "outcome") {
@@ -332,7 +333,7 @@ export class Producer {
     this.#unsentAdds = [];
     this.#unsentWatches = [];
     for (const it of this.#open.values()) this.#enqueue(it);
-    this.lookups.connect((value) => this.#send({ case: "lookup", value }));
+    this.lookups.connect((value) => this.#send({ case: "call", value }));
     this.#opened.resolve(undefined);
   }
 

@@ -10,7 +10,7 @@ import {
   type Report,
   type TierReport,
 } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { ItemCountsSchema } from "../../../proto/gen/spillway/queues/v1/report_pb.ts";
+import { ItemCountsSchema } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type {
   Acknowledged,
   FrontReport,

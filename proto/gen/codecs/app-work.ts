@@ -73,7 +73,7 @@ export function readProduceRequest(from: WireReader, end: number): pb.ProduceReq
 
 export function writeProduceCommand(to: WireWriter, it: Init<pb.ProduceCommand>): number {
   const end = to.size;
-  if (it.kind?.case === "lookup") to.uint32(50, writeLookup(to, it.kind.value));
+  if (it.kind?.case === "call") to.uint32(50, writeCall(to, it.kind.value));
   if (it.kind?.case === "acknowledge") to.string(42, it.kind.value);
   if (it.kind?.case === "cancel") to.string(34, it.kind.value);
   if (it.kind?.case === "watch") to.uint32(26, writeWatch(to, it.kind.value));
@@ -91,7 +91,7 @@ export function readProduceCommand(from: WireReader, end: number): pb.ProduceCom
     case 26: it.kind = { case: "watch", value: readWatch(from, from.end()) }; break;
     case 34: it.kind = { case: "cancel", value: from.string() }; break;
     case 42: it.kind = { case: "acknowledge", value: from.string() }; break;
-    case 50: it.kind = { case: "lookup", value: readLookup(from, from.end()) }; break;
+    case 50: it.kind = { case: "call", value: readCall(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -121,6 +121,9 @@ export function readOpenProducer(from: WireReader, end: number): pb.OpenProducer
 
 export function writeAdd(to: WireWriter, it: Init<pb.Add>): number {
   const end = to.size;
+  if (it.keepExisting !== undefined && it.keepExisting !== false) to.bool(136, it.keepExisting);
+  if (it.maxAttempts !== undefined) to.uint32(128, it.maxAttempts);
+  if (it.kind !== undefined) to.string(122, it.kind);
   if (it.withoutOutcome !== undefined && it.withoutOutcome !== false) to.bool(112, it.withoutOutcome);
   if (it.runAtEpochMs !== undefined) to.uint64(104, it.runAtEpochMs);
   if (it.uniqueKey !== undefined) to.string(98, it.uniqueKey);
@@ -139,8 +142,8 @@ export function writeAdd(to: WireWriter, it: Init<pb.Add>): number {
 }
 
 export function readAdd(from: WireReader, end: number): pb.Add {
-  from.count(14);
-  const it: pb.Add = { $typeName: "spillway.app.v1.Add", number: 0n, request: noBytes, repeat: false, confirmedThrough: 0n, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined, withoutOutcome: false };
+  from.count(17);
+  const it: pb.Add = { $typeName: "spillway.app.v1.Add", number: 0n, request: noBytes, repeat: false, confirmedThrough: 0n, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined, withoutOutcome: false, kind: undefined, maxAttempts: undefined, keepExisting: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint64(); break;
     case 18: it.request = from.bytes(); break;
@@ -156,6 +159,9 @@ export function readAdd(from: WireReader, end: number): pb.Add {
     case 98: it.uniqueKey = from.string(); break;
     case 104: it.runAtEpochMs = from.uint64(); break;
     case 112: it.withoutOutcome = from.bool(); break;
+    case 122: it.kind = from.string(); break;
+    case 128: it.maxAttempts = from.uint32(); break;
+    case 136: it.keepExisting = from.bool(); break;
     default: from.skip(tag);
   }
   return it;
@@ -179,41 +185,57 @@ export function readWatch(from: WireReader, end: number): pb.Watch {
   return it;
 }
 
-export function writeLookup(to: WireWriter, it: Init<pb.Lookup>): number {
+export function writeCall(to: WireWriter, it: Init<pb.Call>): number {
   const end = to.size;
-  if (it.cancel !== undefined && it.cancel !== false) to.bool(24, it.cancel);
-  if (it.ticket !== undefined && it.ticket !== "") to.string(18, it.ticket);
+  if (it.kind?.case === "batch") to.uint32(58, writeBatchCall(to, it.kind.value));
+  if (it.kind?.case === "setPaused") to.bool(48, it.kind.value);
+  if (it.kind?.case === "bulk") to.uint32(42, writeBulk(to, it.kind.value));
+  if (it.kind?.case === "list") to.uint32(34, writeListItems(to, it.kind.value));
+  if (it.kind?.case === "cancel") to.string(26, it.kind.value);
+  if (it.kind?.case === "lookup") to.string(18, it.kind.value);
   if (it.number !== undefined && it.number !== 0n) to.uint64(8, it.number);
   return to.size - end;
 }
 
-export function readLookup(from: WireReader, end: number): pb.Lookup {
-  from.count(3);
-  const it: pb.Lookup = { $typeName: "spillway.app.v1.Lookup", number: 0n, ticket: "", cancel: false };
+export function readCall(from: WireReader, end: number): pb.Call {
+  from.count(2);
+  const it: pb.Call = { $typeName: "spillway.app.v1.Call", number: 0n, kind: noCase };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint64(); break;
-    case 18: it.ticket = from.string(); break;
-    case 24: it.cancel = from.bool(); break;
+    case 18: it.kind = { case: "lookup", value: from.string() }; break;
+    case 26: it.kind = { case: "cancel", value: from.string() }; break;
+    case 34: it.kind = { case: "list", value: readListItems(from, from.end()) }; break;
+    case 42: it.kind = { case: "bulk", value: readBulk(from, from.end()) }; break;
+    case 48: it.kind = { case: "setPaused", value: from.bool() }; break;
+    case 58: it.kind = { case: "batch", value: readBatchCall(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
 }
 
-export function writeLookedUp(to: WireWriter, it: Init<pb.LookedUp>): number {
+export function writeCalled(to: WireWriter, it: Init<pb.Called>): number {
   const end = to.size;
+  if (it.kind?.case === "batch") to.uint32(58, writeBatch(to, it.kind.value));
+  if (it.kind?.case === "hasChanged") to.bool(48, it.kind.value);
+  if (it.kind?.case === "slice") to.uint32(42, writeBulkSlice(to, it.kind.value));
+  if (it.kind?.case === "page") to.uint32(34, writeItemPage(to, it.kind.value));
   if (it.kind?.case === "refusal") to.uint32(26, app_refusal.writeRefusal(to, it.kind.value));
   if (it.kind?.case === "item") to.uint32(18, writeItemStatus(to, it.kind.value));
   if (it.number !== undefined && it.number !== 0n) to.uint64(8, it.number);
   return to.size - end;
 }
 
-export function readLookedUp(from: WireReader, end: number): pb.LookedUp {
+export function readCalled(from: WireReader, end: number): pb.Called {
   from.count(2);
-  const it: pb.LookedUp = { $typeName: "spillway.app.v1.LookedUp", number: 0n, kind: noCase };
+  const it: pb.Called = { $typeName: "spillway.app.v1.Called", number: 0n, kind: noCase };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint64(); break;
     case 18: it.kind = { case: "item", value: readItemStatus(from, from.end()) }; break;
     case 26: it.kind = { case: "refusal", value: app_refusal.readRefusal(from, from.end()) }; break;
+    case 34: it.kind = { case: "page", value: readItemPage(from, from.end()) }; break;
+    case 42: it.kind = { case: "slice", value: readBulkSlice(from, from.end()) }; break;
+    case 48: it.kind = { case: "hasChanged", value: from.bool() }; break;
+    case 58: it.kind = { case: "batch", value: readBatch(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -221,6 +243,12 @@ export function readLookedUp(from: WireReader, end: number): pb.LookedUp {
 
 export function writeItemStatus(to: WireWriter, it: Init<pb.ItemStatus>): number {
   const end = to.size;
+  if (it.failure !== undefined) to.uint32(90, app_refusal.writeRefusal(to, it.failure));
+  if (it.request !== undefined) to.bytes(82, it.request);
+  if (it.createdEpochMs !== undefined && it.createdEpochMs !== 0) to.double(73, it.createdEpochMs);
+  if (it.batch !== undefined) to.string(66, it.batch);
+  if (it.kind !== undefined) to.string(58, it.kind);
+  if (it.ticket !== undefined && it.ticket !== "") to.string(50, it.ticket);
   if (it.outcome !== undefined) to.uint32(42, writeOutcome(to, it.outcome));
   if (it.progress !== undefined) to.string(34, it.progress);
   if (it.failedAttempts !== undefined && it.failedAttempts !== 0) to.uint32(24, it.failedAttempts);
@@ -230,14 +258,240 @@ export function writeItemStatus(to: WireWriter, it: Init<pb.ItemStatus>): number
 }
 
 export function readItemStatus(from: WireReader, end: number): pb.ItemStatus {
-  from.count(5);
-  const it: pb.ItemStatus = { $typeName: "spillway.app.v1.ItemStatus", state: "", attempts: 0, failedAttempts: 0, progress: undefined, outcome: undefined };
+  from.count(11);
+  const it: pb.ItemStatus = { $typeName: "spillway.app.v1.ItemStatus", state: "", attempts: 0, failedAttempts: 0, progress: undefined, outcome: undefined, ticket: "", kind: undefined, batch: undefined, createdEpochMs: 0, request: undefined, failure: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.state = from.string(); break;
     case 16: it.attempts = from.uint32(); break;
     case 24: it.failedAttempts = from.uint32(); break;
     case 34: it.progress = from.string(); break;
     case 42: it.outcome = readOutcome(from, from.end()); break;
+    case 50: it.ticket = from.string(); break;
+    case 58: it.kind = from.string(); break;
+    case 66: it.batch = from.string(); break;
+    case 73: it.createdEpochMs = from.double(); break;
+    case 82: it.request = from.bytes(); break;
+    case 90: it.failure = app_refusal.readRefusal(from, from.end()); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeItemFilter(to: WireWriter, it: Init<pb.ItemFilter>): number {
+  const end = to.size;
+  for (let at = it.tickets?.length ?? 0; at-- > 0; ) to.string(58, it.tickets![at]!);
+  if (it.olderThanMs !== undefined) to.double(49, it.olderThanMs);
+  if (it.code !== undefined) to.string(42, it.code);
+  if (it.fairnessKey !== undefined) to.string(34, it.fairnessKey);
+  if (it.batch !== undefined) to.string(26, it.batch);
+  if (it.kind !== undefined) to.string(18, it.kind);
+  if (it.state !== undefined) to.string(10, it.state);
+  return to.size - end;
+}
+
+export function readItemFilter(from: WireReader, end: number): pb.ItemFilter {
+  from.count(7);
+  const it: pb.ItemFilter = { $typeName: "spillway.app.v1.ItemFilter", state: undefined, kind: undefined, batch: undefined, fairnessKey: undefined, code: undefined, olderThanMs: undefined, tickets: [] };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.state = from.string(); break;
+    case 18: it.kind = from.string(); break;
+    case 26: it.batch = from.string(); break;
+    case 34: it.fairnessKey = from.string(); break;
+    case 42: it.code = from.string(); break;
+    case 49: it.olderThanMs = from.double(); break;
+    case 58: it.tickets.push(from.string()); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeListItems(to: WireWriter, it: Init<pb.ListItems>): number {
+  const end = to.size;
+  if (it.cursor !== undefined) to.string(26, it.cursor);
+  if (it.limit !== undefined && it.limit !== 0) to.uint32(16, it.limit);
+  if (it.filter !== undefined) to.uint32(10, writeItemFilter(to, it.filter));
+  return to.size - end;
+}
+
+export function readListItems(from: WireReader, end: number): pb.ListItems {
+  from.count(3);
+  const it: pb.ListItems = { $typeName: "spillway.app.v1.ListItems", filter: undefined, limit: 0, cursor: undefined };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.filter = readItemFilter(from, from.end()); break;
+    case 16: it.limit = from.uint32(); break;
+    case 26: it.cursor = from.string(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeItemPage(to: WireWriter, it: Init<pb.ItemPage>): number {
+  const end = to.size;
+  if (it.next !== undefined) to.string(18, it.next);
+  for (let at = it.items?.length ?? 0; at-- > 0; ) to.uint32(10, writeItemStatus(to, it.items![at]!));
+  return to.size - end;
+}
+
+export function readItemPage(from: WireReader, end: number): pb.ItemPage {
+  from.count(2);
+  const it: pb.ItemPage = { $typeName: "spillway.app.v1.ItemPage", items: [], next: undefined };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.items.push(readItemStatus(from, from.end())); break;
+    case 18: it.next = from.string(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeBulk(to: WireWriter, it: Init<pb.Bulk>): number {
+  const end = to.size;
+  if (it.restart !== undefined && it.restart !== false) to.bool(48, it.restart);
+  if (it.cursor !== undefined) to.string(42, it.cursor);
+  if (it.limit !== undefined) to.uint32(32, it.limit);
+  if (it.all !== undefined && it.all !== false) to.bool(24, it.all);
+  if (it.filter !== undefined) to.uint32(18, writeItemFilter(to, it.filter));
+  if (it.action !== undefined && it.action !== "") to.string(10, it.action);
+  return to.size - end;
+}
+
+export function readBulk(from: WireReader, end: number): pb.Bulk {
+  from.count(6);
+  const it: pb.Bulk = { $typeName: "spillway.app.v1.Bulk", action: "", filter: undefined, all: false, limit: undefined, cursor: undefined, restart: false };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.action = from.string(); break;
+    case 18: it.filter = readItemFilter(from, from.end()); break;
+    case 24: it.all = from.bool(); break;
+    case 32: it.limit = from.uint32(); break;
+    case 42: it.cursor = from.string(); break;
+    case 48: it.restart = from.bool(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeBulkSlice(to: WireWriter, it: Init<pb.BulkSlice>): number {
+  const end = to.size;
+  if (it.next !== undefined) to.string(34, it.next);
+  if (it.isFull !== undefined && it.isFull !== false) to.bool(24, it.isFull);
+  if (it.skipped !== undefined && it.skipped !== 0) to.uint32(16, it.skipped);
+  if (it.counts !== undefined) to.uint32(10, writeItemCounts(to, it.counts));
+  return to.size - end;
+}
+
+export function readBulkSlice(from: WireReader, end: number): pb.BulkSlice {
+  from.count(4);
+  const it: pb.BulkSlice = { $typeName: "spillway.app.v1.BulkSlice", counts: undefined, skipped: 0, isFull: false, next: undefined };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.counts = readItemCounts(from, from.end()); break;
+    case 16: it.skipped = from.uint32(); break;
+    case 24: it.isFull = from.bool(); break;
+    case 34: it.next = from.string(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeItemCounts(to: WireWriter, it: Init<pb.ItemCounts>): number {
+  const end = to.size;
+  if (it.expired !== undefined && it.expired !== 0) to.uint32(56, it.expired);
+  if (it.cancelled !== undefined && it.cancelled !== 0) to.uint32(48, it.cancelled);
+  if (it.dead !== undefined && it.dead !== 0) to.uint32(40, it.dead);
+  if (it.done !== undefined && it.done !== 0) to.uint32(32, it.done);
+  if (it.delayed !== undefined && it.delayed !== 0) to.uint32(24, it.delayed);
+  if (it.leased !== undefined && it.leased !== 0) to.uint32(16, it.leased);
+  if (it.ready !== undefined && it.ready !== 0) to.uint32(8, it.ready);
+  return to.size - end;
+}
+
+export function readItemCounts(from: WireReader, end: number): pb.ItemCounts {
+  from.count(7);
+  const it: pb.ItemCounts = { $typeName: "spillway.app.v1.ItemCounts", ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 8: it.ready = from.uint32(); break;
+    case 16: it.leased = from.uint32(); break;
+    case 24: it.delayed = from.uint32(); break;
+    case 32: it.done = from.uint32(); break;
+    case 40: it.dead = from.uint32(); break;
+    case 48: it.cancelled = from.uint32(); break;
+    case 56: it.expired = from.uint32(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeBatchCall(to: WireWriter, it: Init<pb.BatchCall>): number {
+  const end = to.size;
+  if (it.isSaved !== undefined && it.isSaved !== false) to.bool(24, it.isSaved);
+  if (it.page !== undefined) to.uint32(18, writeBatchPage(to, it.page));
+  if (it.id !== undefined && it.id !== "") to.string(10, it.id);
+  return to.size - end;
+}
+
+export function readBatchCall(from: WireReader, end: number): pb.BatchCall {
+  from.count(3);
+  const it: pb.BatchCall = { $typeName: "spillway.app.v1.BatchCall", id: "", page: undefined, isSaved: false };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.id = from.string(); break;
+    case 18: it.page = readBatchPage(from, from.end()); break;
+    case 24: it.isSaved = from.bool(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeBatchPage(to: WireWriter, it: Init<pb.BatchPage>): number {
+  const end = to.size;
+  if (it.next !== undefined) to.string(26, it.next);
+  for (let at = it.items?.length ?? 0; at-- > 0; ) to.uint32(18, writeAdd(to, it.items![at]!));
+  if (it.number !== undefined && it.number !== 0) to.uint32(8, it.number);
+  return to.size - end;
+}
+
+export function readBatchPage(from: WireReader, end: number): pb.BatchPage {
+  from.count(3);
+  const it: pb.BatchPage = { $typeName: "spillway.app.v1.BatchPage", number: 0, items: [], next: undefined };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 8: it.number = from.uint32(); break;
+    case 18: it.items.push(readAdd(from, from.end())); break;
+    case 26: it.next = from.string(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeBatch(to: WireWriter, it: Init<pb.Batch>): number {
+  const end = to.size;
+  if (it.isSaved !== undefined && it.isSaved !== false) to.bool(96, it.isSaved);
+  if (it.expired !== undefined && it.expired !== 0) to.uint32(88, it.expired);
+  if (it.cancelled !== undefined && it.cancelled !== 0) to.uint32(80, it.cancelled);
+  if (it.dead !== undefined && it.dead !== 0) to.uint32(72, it.dead);
+  if (it.done !== undefined && it.done !== 0) to.uint32(64, it.done);
+  if (it.open !== undefined && it.open !== 0) to.uint32(56, it.open);
+  if (it.added !== undefined && it.added !== 0) to.uint32(48, it.added);
+  if (it.wasCancelled !== undefined && it.wasCancelled !== false) to.bool(40, it.wasCancelled);
+  if (it.isSealed !== undefined && it.isSealed !== false) to.bool(32, it.isSealed);
+  if (it.cursor !== undefined) to.string(26, it.cursor);
+  if (it.pages !== undefined && it.pages !== 0) to.uint32(16, it.pages);
+  if (it.isKnown !== undefined && it.isKnown !== false) to.bool(8, it.isKnown);
+  return to.size - end;
+}
+
+export function readBatch(from: WireReader, end: number): pb.Batch {
+  from.count(12);
+  const it: pb.Batch = { $typeName: "spillway.app.v1.Batch", isKnown: false, pages: 0, cursor: undefined, isSealed: false, wasCancelled: false, added: 0, open: 0, done: 0, dead: 0, cancelled: 0, expired: 0, isSaved: false };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 8: it.isKnown = from.bool(); break;
+    case 16: it.pages = from.uint32(); break;
+    case 26: it.cursor = from.string(); break;
+    case 32: it.isSealed = from.bool(); break;
+    case 40: it.wasCancelled = from.bool(); break;
+    case 48: it.added = from.uint32(); break;
+    case 56: it.open = from.uint32(); break;
+    case 64: it.done = from.uint32(); break;
+    case 72: it.dead = from.uint32(); break;
+    case 80: it.cancelled = from.uint32(); break;
+    case 88: it.expired = from.uint32(); break;
+    case 96: it.isSaved = from.bool(); break;
     default: from.skip(tag);
   }
   return it;
@@ -261,7 +515,7 @@ export function readProduceResponse(from: WireReader, end: number): pb.ProduceRe
 
 export function writeProduceEvent(to: WireWriter, it: Init<pb.ProduceEvent>): number {
   const end = to.size;
-  if (it.kind?.case === "lookedUp") to.uint32(42, writeLookedUp(to, it.kind.value));
+  if (it.kind?.case === "called") to.uint32(42, writeCalled(to, it.kind.value));
   if (it.kind?.case === "outcome") to.uint32(34, writeOutcome(to, it.kind.value));
   if (it.kind?.case === "refused") to.uint32(26, writeAddRefused(to, it.kind.value));
   if (it.kind?.case === "added") to.uint32(18, writeAdded(to, it.kind.value));
@@ -277,7 +531,7 @@ export function readProduceEvent(from: WireReader, end: number): pb.ProduceEvent
     case 18: it.kind = { case: "added", value: readAdded(from, from.end()) }; break;
     case 26: it.kind = { case: "refused", value: readAddRefused(from, from.end()) }; break;
     case 34: it.kind = { case: "outcome", value: readOutcome(from, from.end()) }; break;
-    case 42: it.kind = { case: "lookedUp", value: readLookedUp(from, from.end()) }; break;
+    case 42: it.kind = { case: "called", value: readCalled(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -383,6 +637,7 @@ export function readWorkRequest(from: WireReader, end: number): pb.WorkRequest {
 
 export function writeWorkCommand(to: WireWriter, it: Init<pb.WorkCommand>): number {
   const end = to.size;
+  if (it.kind?.case === "save") to.uint32(50, writeSave(to, it.kind.value));
   if (it.kind?.case === "drain") to.uint32(42, writeDrain(to, it.kind.value));
   if (it.kind?.case === "heartbeat") to.uint32(34, writeHeartbeat(to, it.kind.value));
   if (it.kind?.case === "settle") to.uint32(26, writeSettle(to, it.kind.value));
@@ -400,6 +655,7 @@ export function readWorkCommand(from: WireReader, end: number): pb.WorkCommand {
     case 26: it.kind = { case: "settle", value: readSettle(from, from.end()) }; break;
     case 34: it.kind = { case: "heartbeat", value: readHeartbeat(from, from.end()) }; break;
     case 42: it.kind = { case: "drain", value: readDrain(from, from.end()) }; break;
+    case 50: it.kind = { case: "save", value: readSave(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -425,6 +681,8 @@ export function readOpenWorker(from: WireReader, end: number): pb.OpenWorker {
 
 export function writeSettle(to: WireWriter, it: Init<pb.Settle>): number {
   const end = to.size;
+  if (it.kind?.case === "unknownKind") to.bool(56, it.kind.value);
+  if (it.kind?.case === "sleep") to.uint32(50, writeSleep(to, it.kind.value));
   if (it.kind?.case === "release") to.string(42, it.kind.value);
   if (it.kind?.case === "reject") to.uint32(34, writeApplicationError(to, it.kind.value));
   if (it.kind?.case === "fail") to.uint32(26, writeFail(to, it.kind.value));
@@ -442,6 +700,62 @@ export function readSettle(from: WireReader, end: number): pb.Settle {
     case 26: it.kind = { case: "fail", value: readFail(from, from.end()) }; break;
     case 34: it.kind = { case: "reject", value: readApplicationError(from, from.end()) }; break;
     case 42: it.kind = { case: "release", value: from.string() }; break;
+    case 50: it.kind = { case: "sleep", value: readSleep(from, from.end()) }; break;
+    case 56: it.kind = { case: "unknownKind", value: from.bool() }; break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeSleep(to: WireWriter, it: Init<pb.Sleep>): number {
+  const end = to.size;
+  if (it.hasOnlyLooked !== undefined && it.hasOnlyLooked !== false) to.bool(16, it.hasOnlyLooked);
+  if (it.delayMs !== undefined && it.delayMs !== 0) to.uint32(8, it.delayMs);
+  return to.size - end;
+}
+
+export function readSleep(from: WireReader, end: number): pb.Sleep {
+  from.count(2);
+  const it: pb.Sleep = { $typeName: "spillway.app.v1.Sleep", delayMs: 0, hasOnlyLooked: false };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 8: it.delayMs = from.uint32(); break;
+    case 16: it.hasOnlyLooked = from.bool(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeSave(to: WireWriter, it: Init<pb.Save>): number {
+  const end = to.size;
+  if (it.checkpoint?.length) to.bytes(18, it.checkpoint);
+  if (it.delivery !== undefined && it.delivery !== 0n) to.uint64(8, it.delivery);
+  return to.size - end;
+}
+
+export function readSave(from: WireReader, end: number): pb.Save {
+  from.count(2);
+  const it: pb.Save = { $typeName: "spillway.app.v1.Save", delivery: 0n, checkpoint: noBytes };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 8: it.delivery = from.uint64(); break;
+    case 18: it.checkpoint = from.bytes(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeSaved(to: WireWriter, it: Init<pb.Saved>): number {
+  const end = to.size;
+  if (it.refusal !== undefined) to.uint32(18, app_refusal.writeRefusal(to, it.refusal));
+  if (it.delivery !== undefined && it.delivery !== 0n) to.uint64(8, it.delivery);
+  return to.size - end;
+}
+
+export function readSaved(from: WireReader, end: number): pb.Saved {
+  from.count(2);
+  const it: pb.Saved = { $typeName: "spillway.app.v1.Saved", delivery: 0n, refusal: undefined };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 8: it.delivery = from.uint64(); break;
+    case 18: it.refusal = app_refusal.readRefusal(from, from.end()); break;
     default: from.skip(tag);
   }
   return it;
@@ -517,6 +831,7 @@ export function readWorkResponse(from: WireReader, end: number): pb.WorkResponse
 
 export function writeWorkEvent(to: WireWriter, it: Init<pb.WorkEvent>): number {
   const end = to.size;
+  if (it.kind?.case === "saved") to.uint32(66, writeSaved(to, it.kind.value));
   if (it.kind?.case === "concurrency") to.uint32(56, it.kind.value);
   if (it.kind?.case === "drained") to.uint32(50, writeDrained(to, it.kind.value));
   if (it.kind?.case === "suspended") to.uint32(42, app_refusal.writeRefusal(to, it.kind.value));
@@ -538,6 +853,7 @@ export function readWorkEvent(from: WireReader, end: number): pb.WorkEvent {
     case 42: it.kind = { case: "suspended", value: app_refusal.readRefusal(from, from.end()) }; break;
     case 50: it.kind = { case: "drained", value: readDrained(from, from.end()) }; break;
     case 56: it.kind = { case: "concurrency", value: from.uint32() }; break;
+    case 66: it.kind = { case: "saved", value: readSaved(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -561,6 +877,10 @@ export function readWorkerOpened(from: WireReader, end: number): pb.WorkerOpened
 
 export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   const end = to.size;
+  if (it.generation !== undefined && it.generation !== 0) to.uint32(104, it.generation);
+  if (it.checkpoint !== undefined) to.bytes(98, it.checkpoint);
+  if (it.batch !== undefined) to.string(90, it.batch);
+  if (it.kind !== undefined) to.string(82, it.kind);
   if (it.isLastAttempt !== undefined && it.isLastAttempt !== false) to.bool(72, it.isLastAttempt);
   if (it.scheduledEpochMs !== undefined) to.uint64(64, it.scheduledEpochMs);
   if (it.holds !== undefined && it.holds !== 0) to.uint32(56, it.holds);
@@ -574,8 +894,8 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
 }
 
 export function readItem(from: WireReader, end: number): pb.Item {
-  from.count(9);
-  const it: pb.Item = { $typeName: "spillway.app.v1.Item", delivery: 0n, ticket: "", attempt: 0, request: noBytes, deadlineMs: undefined, traceparent: undefined, holds: 0, scheduledEpochMs: undefined, isLastAttempt: false };
+  from.count(13);
+  const it: pb.Item = { $typeName: "spillway.app.v1.Item", delivery: 0n, ticket: "", attempt: 0, request: noBytes, deadlineMs: undefined, traceparent: undefined, holds: 0, scheduledEpochMs: undefined, isLastAttempt: false, kind: undefined, batch: undefined, checkpoint: undefined, generation: 0 };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.delivery = from.uint64(); break;
     case 18: it.ticket = from.string(); break;
@@ -586,6 +906,10 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 56: it.holds = from.uint32(); break;
     case 64: it.scheduledEpochMs = from.uint64(); break;
     case 72: it.isLastAttempt = from.bool(); break;
+    case 82: it.kind = from.string(); break;
+    case 90: it.batch = from.string(); break;
+    case 98: it.checkpoint = from.bytes(); break;
+    case 104: it.generation = from.uint32(); break;
     default: from.skip(tag);
   }
   return it;

@@ -2,16 +2,19 @@
 import { Codec, type Init } from "../../../runtime/protobuf/codec.ts";
 import { noBytes, noCase, type WireReader, type WireWriter } from "../../../runtime/protobuf/wire-cursors.ts";
 import type * as pb from "../spillway/queues/v1/queues_pb.ts";
+import * as app_work from "./app-work.ts";
 
 export const toQueueCodec = new Codec(writeToQueue, readToQueue);
 export const itemCodec = new Codec(writeItem, readItem);
 
 export function writeToQueue(to: WireWriter, it: Init<pb.ToQueue>): number {
   const end = to.size;
+  if (it.kind?.case === "batch") to.uint32(114, writeCheckedBatchCall(to, it.kind.value));
+  if (it.kind?.case === "setPaused") to.bool(104, it.kind.value);
   if (it.kind?.case === "liftHolds") to.uint32(98, writeLiftHoldsCall(to, it.kind.value));
   if (it.kind?.case === "describe") to.uint32(90, writeDescribe(to, it.kind.value));
-  if (it.kind?.case === "deadItems") to.uint32(74, writeDeadItemsCall(to, it.kind.value));
-  if (it.kind?.case === "list") to.uint32(66, writeListCall(to, it.kind.value));
+  if (it.kind?.case === "bulk") to.uint32(74, app_work.writeBulk(to, it.kind.value));
+  if (it.kind?.case === "list") to.uint32(66, app_work.writeListItems(to, it.kind.value));
   if (it.kind?.case === "item") to.uint32(18, writeItemCall(to, it.kind.value));
   if (it.call !== undefined && it.call !== 0n) to.uint64(8, it.call);
   return to.size - end;
@@ -23,10 +26,12 @@ export function readToQueue(from: WireReader, end: number): pb.ToQueue {
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.call = from.uint64(); break;
     case 18: it.kind = { case: "item", value: readItemCall(from, from.end()) }; break;
-    case 66: it.kind = { case: "list", value: readListCall(from, from.end()) }; break;
-    case 74: it.kind = { case: "deadItems", value: readDeadItemsCall(from, from.end()) }; break;
+    case 66: it.kind = { case: "list", value: app_work.readListItems(from, from.end()) }; break;
+    case 74: it.kind = { case: "bulk", value: app_work.readBulk(from, from.end()) }; break;
     case 90: it.kind = { case: "describe", value: readDescribe(from, from.end()) }; break;
     case 98: it.kind = { case: "liftHolds", value: readLiftHoldsCall(from, from.end()) }; break;
+    case 104: it.kind = { case: "setPaused", value: from.bool() }; break;
+    case 114: it.kind = { case: "batch", value: readCheckedBatchCall(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -110,52 +115,6 @@ export function readRunningLease(from: WireReader, end: number): pb.RunningLease
   return it;
 }
 
-export function writeListCall(to: WireWriter, it: Init<pb.ListCall>): number {
-  const end = to.size;
-  if (it.after !== undefined) to.string(26, it.after);
-  if (it.state !== undefined) to.string(18, it.state);
-  if (it.limit !== undefined && it.limit !== 0) to.uint32(8, it.limit);
-  return to.size - end;
-}
-
-export function readListCall(from: WireReader, end: number): pb.ListCall {
-  from.count(3);
-  const it: pb.ListCall = { $typeName: "spillway.queues.v1.ListCall", limit: 0, state: undefined, after: undefined };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 8: it.limit = from.uint32(); break;
-    case 18: it.state = from.string(); break;
-    case 26: it.after = from.string(); break;
-    default: from.skip(tag);
-  }
-  return it;
-}
-
-export function writeDeadItemsCall(to: WireWriter, it: Init<pb.DeadItemsCall>): number {
-  const end = to.size;
-  if (it.delayed !== undefined && it.delayed !== false) to.bool(48, it.delayed);
-  if (it.olderThanMs !== undefined && it.olderThanMs !== 0) to.double(41, it.olderThanMs);
-  if (it.code !== undefined) to.string(34, it.code);
-  for (let at = it.tickets?.length ?? 0; at-- > 0; ) to.string(26, it.tickets![at]!);
-  if (it.limit !== undefined && it.limit !== 0) to.uint32(16, it.limit);
-  if (it.discard !== undefined && it.discard !== false) to.bool(8, it.discard);
-  return to.size - end;
-}
-
-export function readDeadItemsCall(from: WireReader, end: number): pb.DeadItemsCall {
-  from.count(6);
-  const it: pb.DeadItemsCall = { $typeName: "spillway.queues.v1.DeadItemsCall", discard: false, limit: 0, tickets: [], code: undefined, olderThanMs: 0, delayed: false };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 8: it.discard = from.bool(); break;
-    case 16: it.limit = from.uint32(); break;
-    case 26: it.tickets.push(from.string()); break;
-    case 34: it.code = from.string(); break;
-    case 41: it.olderThanMs = from.double(); break;
-    case 48: it.delayed = from.bool(); break;
-    default: from.skip(tag);
-  }
-  return it;
-}
-
 export function writeLiftHoldsCall(to: WireWriter, it: Init<pb.LiftHoldsCall>): number {
   const end = to.size;
   if (it.fairnessKey !== undefined) to.string(10, it.fairnessKey);
@@ -167,6 +126,24 @@ export function readLiftHoldsCall(from: WireReader, end: number): pb.LiftHoldsCa
   const it: pb.LiftHoldsCall = { $typeName: "spillway.queues.v1.LiftHoldsCall", fairnessKey: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.fairnessKey = from.string(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeCheckedBatchCall(to: WireWriter, it: Init<pb.CheckedBatchCall>): number {
+  const end = to.size;
+  if (it.contractTag !== undefined && it.contractTag !== 0) to.uint32(16, it.contractTag);
+  if (it.call !== undefined) to.uint32(10, app_work.writeBatchCall(to, it.call));
+  return to.size - end;
+}
+
+export function readCheckedBatchCall(from: WireReader, end: number): pb.CheckedBatchCall {
+  from.count(2);
+  const it: pb.CheckedBatchCall = { $typeName: "spillway.queues.v1.CheckedBatchCall", call: undefined, contractTag: 0 };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.call = app_work.readBatchCall(from, from.end()); break;
+    case 16: it.contractTag = from.uint32(); break;
     default: from.skip(tag);
   }
   return it;
@@ -194,6 +171,11 @@ export function readItemCall(from: WireReader, end: number): pb.ItemCall {
 
 export function writeItemInfo(to: WireWriter, it: Init<pb.ItemInfo>): number {
   const end = to.size;
+  if (it.failure !== undefined) to.uint32(130, writeSystemError(to, it.failure));
+  if (it.request !== undefined) to.bytes(122, it.request);
+  if (it.sequence !== undefined) to.double(113, it.sequence);
+  if (it.batch !== undefined) to.string(106, it.batch);
+  if (it.kind !== undefined) to.string(98, it.kind);
   if (it.details !== undefined) to.uint32(90, writeItemDetails(to, it.details));
   if (it.progress !== undefined) to.uint32(82, writeProgress(to, it.progress));
   if (it.createdMsAgo !== undefined && it.createdMsAgo !== 0) to.double(73, it.createdMsAgo);
@@ -209,8 +191,8 @@ export function writeItemInfo(to: WireWriter, it: Init<pb.ItemInfo>): number {
 }
 
 export function readItemInfo(from: WireReader, end: number): pb.ItemInfo {
-  from.count(11);
-  const it: pb.ItemInfo = { $typeName: "spillway.queues.v1.ItemInfo", ticket: "", state: "", outcome: undefined, provider: undefined, submitter: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined };
+  from.count(16);
+  const it: pb.ItemInfo = { $typeName: "spillway.queues.v1.ItemInfo", ticket: "", state: "", outcome: undefined, provider: undefined, submitter: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
@@ -223,6 +205,11 @@ export function readItemInfo(from: WireReader, end: number): pb.ItemInfo {
     case 73: it.createdMsAgo = from.double(); break;
     case 82: it.progress = readProgress(from, from.end()); break;
     case 90: it.details = readItemDetails(from, from.end()); break;
+    case 98: it.kind = from.string(); break;
+    case 106: it.batch = from.string(); break;
+    case 113: it.sequence = from.double(); break;
+    case 122: it.request = from.bytes(); break;
+    case 130: it.failure = readSystemError(from, from.end()); break;
     default: from.skip(tag);
   }
   return it;
@@ -234,15 +221,13 @@ export function writeItemDetails(to: WireWriter, it: Init<pb.ItemDetails>): numb
   if (it.startedMsAgo !== undefined && it.startedMsAgo !== 0) to.double(33, it.startedMsAgo);
   if (it.worker !== undefined && it.worker !== "") to.string(26, it.worker);
   for (let at = it.errors?.length ?? 0; at-- > 0; ) to.uint32(18, writeAttemptError(to, it.errors![at]!));
-  if (it.request?.length) to.bytes(10, it.request);
   return to.size - end;
 }
 
 export function readItemDetails(from: WireReader, end: number): pb.ItemDetails {
-  from.count(5);
-  const it: pb.ItemDetails = { $typeName: "spillway.queues.v1.ItemDetails", request: noBytes, errors: [], worker: "", startedMsAgo: 0, durationMs: 0 };
+  from.count(4);
+  const it: pb.ItemDetails = { $typeName: "spillway.queues.v1.ItemDetails", errors: [], worker: "", startedMsAgo: 0, durationMs: 0 };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.request = from.bytes(); break;
     case 18: it.errors.push(readAttemptError(from, from.end())); break;
     case 26: it.worker = from.string(); break;
     case 33: it.startedMsAgo = from.double(); break;
@@ -254,6 +239,11 @@ export function readItemDetails(from: WireReader, end: number): pb.ItemDetails {
 
 export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   const end = to.size;
+  if (it.batchState !== undefined) to.uint32(522, app_work.writeBatch(to, it.batchState));
+  if (it.checkpoint !== undefined) to.uint32(514, writeCheckpoint(to, it.checkpoint));
+  if (it.maxAttempts !== undefined) to.uint32(504, it.maxAttempts);
+  if (it.batch !== undefined) to.string(498, it.batch);
+  if (it.kind !== undefined) to.string(490, it.kind);
   if (it.debounce !== undefined) to.uint32(482, writeDebounce(to, it.debounce));
   if (it.isSuperseded !== undefined) to.bool(472, it.isSuperseded);
   if (it.holds !== undefined) to.uint32(464, it.holds);
@@ -301,8 +291,8 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
 }
 
 export function readItem(from: WireReader, end: number): pb.Item {
-  from.count(43);
-  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, submitter: undefined, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined };
+  from.count(48);
+  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, submitter: undefined, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, kind: undefined, batch: undefined, maxAttempts: undefined, checkpoint: undefined, batchState: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
@@ -347,6 +337,35 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 464: it.holds = from.uint32(); break;
     case 472: it.isSuperseded = from.bool(); break;
     case 482: it.debounce = readDebounce(from, from.end()); break;
+    case 490: it.kind = from.string(); break;
+    case 498: it.batch = from.string(); break;
+    case 504: it.maxAttempts = from.uint32(); break;
+    case 514: it.checkpoint = readCheckpoint(from, from.end()); break;
+    case 522: it.batchState = app_work.readBatch(from, from.end()); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeCheckpoint(to: WireWriter, it: Init<pb.Checkpoint>): number {
+  const end = to.size;
+  if (it.savedMsAgo !== undefined && it.savedMsAgo !== 0) to.double(41, it.savedMsAgo);
+  if (it.hashBefore !== undefined) to.uint32(32, it.hashBefore);
+  if (it.earlierFailures !== undefined && it.earlierFailures !== 0) to.uint32(24, it.earlierFailures);
+  if (it.generation !== undefined && it.generation !== 0) to.uint32(16, it.generation);
+  if (it.data?.length) to.bytes(10, it.data);
+  return to.size - end;
+}
+
+export function readCheckpoint(from: WireReader, end: number): pb.Checkpoint {
+  from.count(5);
+  const it: pb.Checkpoint = { $typeName: "spillway.queues.v1.Checkpoint", data: noBytes, generation: 0, earlierFailures: 0, hashBefore: undefined, savedMsAgo: 0 };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.data = from.bytes(); break;
+    case 16: it.generation = from.uint32(); break;
+    case 24: it.earlierFailures = from.uint32(); break;
+    case 32: it.hashBefore = from.uint32(); break;
+    case 41: it.savedMsAgo = from.double(); break;
     default: from.skip(tag);
   }
   return it;

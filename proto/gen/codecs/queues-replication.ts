@@ -244,6 +244,9 @@ export function readForward(from: WireReader, end: number): pb.Forward {
 
 export function writeForwardedAdd(to: WireWriter, it: Init<pb.ForwardedAdd>): number {
   const end = to.size;
+  if (it.keepExisting !== undefined) to.bool(184, it.keepExisting);
+  if (it.maxAttempts !== undefined) to.uint32(176, it.maxAttempts);
+  if (it.kind !== undefined) to.string(170, it.kind);
   if (it.withoutOutcome !== undefined && it.withoutOutcome !== false) to.bool(160, it.withoutOutcome);
   if (it.runAtEpochMs !== undefined) to.double(153, it.runAtEpochMs);
   if (it.uniqueKey !== undefined) to.string(146, it.uniqueKey);
@@ -268,8 +271,8 @@ export function writeForwardedAdd(to: WireWriter, it: Init<pb.ForwardedAdd>): nu
 }
 
 export function readForwardedAdd(from: WireReader, end: number): pb.ForwardedAdd {
-  from.count(20);
-  const it: pb.ForwardedAdd = { $typeName: "spillway.queues.v1.ForwardedAdd", number: 0, ticket: "", request: noBytes, contractTag: 0, producerId: "", addNumber: 0, confirmedThrough: 0, isRepeat: false, isLookup: false, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, submitter: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined, withoutOutcome: false };
+  from.count(23);
+  const it: pb.ForwardedAdd = { $typeName: "spillway.queues.v1.ForwardedAdd", number: 0, ticket: "", request: noBytes, contractTag: 0, producerId: "", addNumber: 0, confirmedThrough: 0, isRepeat: false, isLookup: false, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, submitter: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined, withoutOutcome: false, kind: undefined, maxAttempts: undefined, keepExisting: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.number = from.double(); break;
     case 18: it.ticket = from.string(); break;
@@ -291,6 +294,9 @@ export function readForwardedAdd(from: WireReader, end: number): pb.ForwardedAdd
     case 146: it.uniqueKey = from.string(); break;
     case 153: it.runAtEpochMs = from.double(); break;
     case 160: it.withoutOutcome = from.bool(); break;
+    case 170: it.kind = from.string(); break;
+    case 176: it.maxAttempts = from.uint32(); break;
+    case 184: it.keepExisting = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

@@ -8,6 +8,7 @@ export const toProviderCodec = new Codec(writeToProvider, readToProvider);
 
 export function writeToDemand(to: WireWriter, it: Init<pb.ToDemand>): number {
   const end = to.size;
+  if (it.kind?.case === "save") to.uint32(90, writeSave(to, it.kind.value));
   if (it.kind?.case === "notReady") to.uint32(82, writeNotReady(to, it.kind.value));
   if (it.kind?.case === "leave") to.uint32(74, writeLeave(to, it.kind.value));
   if (it.kind?.case === "renew") to.uint32(66, writeRenew(to, it.kind.value));
@@ -35,6 +36,7 @@ export function readToDemand(from: WireReader, end: number): pb.ToDemand {
     case 66: it.kind = { case: "renew", value: readRenew(from, from.end()) }; break;
     case 74: it.kind = { case: "leave", value: readLeave(from, from.end()) }; break;
     case 82: it.kind = { case: "notReady", value: readNotReady(from, from.end()) }; break;
+    case 90: it.kind = { case: "save", value: readSave(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -42,6 +44,7 @@ export function readToDemand(from: WireReader, end: number): pb.ToDemand {
 
 export function writeToProvider(to: WireWriter, it: Init<pb.ToProvider>): number {
   const end = to.size;
+  if (it.kind?.case === "saved") to.uint32(330, writeSaved(to, it.kind.value));
   if (it.kind?.case === "renewed") to.uint32(322, writeRenewed(to, it.kind.value));
   if (it.kind?.case === "providers") to.uint32(82, writeProviders(to, it.kind.value));
   if (it.kind?.case === "creditTaken") to.uint32(74, writeCreditTaken(to, it.kind.value));
@@ -71,6 +74,7 @@ export function readToProvider(from: WireReader, end: number): pb.ToProvider {
     case 74: it.kind = { case: "creditTaken", value: readCreditTaken(from, from.end()) }; break;
     case 82: it.kind = { case: "providers", value: readProviders(from, from.end()) }; break;
     case 322: it.kind = { case: "renewed", value: readRenewed(from, from.end()) }; break;
+    case 330: it.kind = { case: "saved", value: readSaved(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -220,6 +224,7 @@ export function readReject(from: WireReader, end: number): pb.Reject {
 
 export function writeRelease(to: WireWriter, it: Init<pb.Release>): number {
   const end = to.size;
+  if (it.cause !== undefined) to.uint32(32, it.cause);
   if (it.delayMs !== undefined) to.uint32(24, it.delayMs);
   if (it.reason !== undefined && it.reason !== "") to.string(18, it.reason);
   if (it.lease !== undefined) to.uint32(10, writeLease(to, it.lease));
@@ -227,12 +232,55 @@ export function writeRelease(to: WireWriter, it: Init<pb.Release>): number {
 }
 
 export function readRelease(from: WireReader, end: number): pb.Release {
-  from.count(3);
-  const it: pb.Release = { $typeName: "spillway.work.v1.Release", lease: undefined, reason: "", delayMs: undefined };
+  from.count(4);
+  const it: pb.Release = { $typeName: "spillway.work.v1.Release", lease: undefined, reason: "", delayMs: undefined, cause: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.lease = readLease(from, from.end()); break;
     case 18: it.reason = from.string(); break;
     case 24: it.delayMs = from.uint32(); break;
+    case 32: it.cause = from.uint32() as never; break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeSave(to: WireWriter, it: Init<pb.Save>): number {
+  const end = to.size;
+  if (it.checkpoint?.length) to.bytes(26, it.checkpoint);
+  if (it.number !== undefined && it.number !== 0) to.uint32(16, it.number);
+  if (it.lease !== undefined) to.uint32(10, writeLease(to, it.lease));
+  return to.size - end;
+}
+
+export function readSave(from: WireReader, end: number): pb.Save {
+  from.count(3);
+  const it: pb.Save = { $typeName: "spillway.work.v1.Save", lease: undefined, number: 0, checkpoint: noBytes };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.lease = readLease(from, from.end()); break;
+    case 16: it.number = from.uint32(); break;
+    case 26: it.checkpoint = from.bytes(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeSaved(to: WireWriter, it: Init<pb.Saved>): number {
+  const end = to.size;
+  if (it.detail !== undefined && it.detail !== "") to.string(34, it.detail);
+  if (it.refusalCode !== undefined) to.string(26, it.refusalCode);
+  if (it.number !== undefined && it.number !== 0) to.uint32(16, it.number);
+  if (it.lease !== undefined) to.uint32(10, writeLease(to, it.lease));
+  return to.size - end;
+}
+
+export function readSaved(from: WireReader, end: number): pb.Saved {
+  from.count(4);
+  const it: pb.Saved = { $typeName: "spillway.work.v1.Saved", lease: undefined, number: 0, refusalCode: undefined, detail: "" };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.lease = readLease(from, from.end()); break;
+    case 16: it.number = from.uint32(); break;
+    case 26: it.refusalCode = from.string(); break;
+    case 34: it.detail = from.string(); break;
     default: from.skip(tag);
   }
   return it;
@@ -432,6 +480,10 @@ export function readDeliver(from: WireReader, end: number): pb.Deliver {
 
 export function writeDelivery(to: WireWriter, it: Init<pb.Delivery>): number {
   const end = to.size;
+  if (it.generation !== undefined) to.uint32(112, it.generation);
+  if (it.checkpoint !== undefined) to.bytes(106, it.checkpoint);
+  if (it.batch !== undefined) to.string(98, it.batch);
+  if (it.kind !== undefined) to.string(90, it.kind);
   if (it.isLastAttempt !== undefined) to.bool(80, it.isLastAttempt);
   if (it.scheduledEpochMs !== undefined) to.double(73, it.scheduledEpochMs);
   if (it.holds !== undefined) to.uint32(64, it.holds);
@@ -446,8 +498,8 @@ export function writeDelivery(to: WireWriter, it: Init<pb.Delivery>): number {
 }
 
 export function readDelivery(from: WireReader, end: number): pb.Delivery {
-  from.count(10);
-  const it: pb.Delivery = { $typeName: "spillway.work.v1.Delivery", lease: undefined, ticket: "", request: noBytes, attempt: 0, deadlineMs: undefined, traceparent: "", contractTag: 0, holds: undefined, scheduledEpochMs: undefined, isLastAttempt: undefined };
+  from.count(14);
+  const it: pb.Delivery = { $typeName: "spillway.work.v1.Delivery", lease: undefined, ticket: "", request: noBytes, attempt: 0, deadlineMs: undefined, traceparent: "", contractTag: 0, holds: undefined, scheduledEpochMs: undefined, isLastAttempt: undefined, kind: undefined, batch: undefined, checkpoint: undefined, generation: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.lease = readLease(from, from.end()); break;
     case 18: it.ticket = from.string(); break;
@@ -459,6 +511,10 @@ export function readDelivery(from: WireReader, end: number): pb.Delivery {
     case 64: it.holds = from.uint32(); break;
     case 73: it.scheduledEpochMs = from.double(); break;
     case 80: it.isLastAttempt = from.bool(); break;
+    case 90: it.kind = from.string(); break;
+    case 98: it.batch = from.string(); break;
+    case 106: it.checkpoint = from.bytes(); break;
+    case 112: it.generation = from.uint32(); break;
     default: from.skip(tag);
   }
   return it;

@@ -64,6 +64,19 @@ export class SequenceMap<V extends object> {
     }
   }
 
+  /** The members whose keys are above `key`, in key order. It sorts the pages first. */
+  *after(key: number): Generator<V> {
+    const first = Math.floor((key + 1) / pageSize);
+    const numbers = Float64Array.from(this.#pages.keys()).filter((it) => it >= first);
+    for (const number of numbers.sort()) {
+      const slots = this.#pages.get(number)?.slots ?? [];
+      for (let slot = number === first ? (key + 1) % pageSize : 0; slot < slots.length; slot++) {
+        const member = slots[slot];
+        if (member !== undefined) yield member;
+      }
+    }
+  }
+
   #pageOf(key: number): Page<V> | undefined {
     const number = Math.floor(key / pageSize);
     if (number === this.#pageNumber) return this.#page;

@@ -5,7 +5,8 @@
  * - `delayed`: waits for its delay or backoff, then becomes ready. Cancel, deadline and a late
  *   complete apply as in `ready`.
  * - `leased`: one provider holds it. Complete → done; fail or lapse → delayed or dead; reject →
- *   dead; release, or a lapse before the start → ready; cancel → cancelled; deadline → expired.
+ *   dead; release, or a lapse before the start → ready; sleep → delayed; cancel → cancelled;
+ *   deadline → expired.
  * - `done`, `cancelled`, `expired`: final.
  * - `dead`: has an outcome, but a redrive makes it ready again and starts a new run.
  */
@@ -83,6 +84,8 @@ export interface ItemDetails {
   readonly attempts: readonly Attempt[];
   readonly failure: AttemptError | undefined;
   readonly waitsForRetry: boolean;
+  /** It is as secret as the request. */
+  readonly checkpoint: Uint8Array | undefined;
 }
 
 /** The outcome of one run of an item: a result, an application error or a system error. */
@@ -98,11 +101,13 @@ export type Outcome =
 
 /** An item as its producer sees it. Times are on this process's monotonic clock. */
 export interface ItemInfo {
-  /** 0 if the item is in the queue of another pod. */
+  /** In a list, the cursor of the items behind it. Otherwise 0 if another pod has the item. */
   readonly sequence: number;
   readonly ticket: string;
   readonly demand: string;
   readonly state: ItemState;
+  readonly kind?: string | undefined;
+  readonly batch?: string | undefined;
   readonly acquired: number;
   readonly failed: number;
   readonly priority: number;
@@ -115,8 +120,10 @@ export interface ItemInfo {
   readonly progress?: Progress | undefined;
   readonly submitter?: string | undefined;
   readonly outcome?: Outcome | undefined;
-  /** Only set for a dead item that is read by its ticket. */
+  /** Only set for an open or dead item in a list, and a dead one that is read by its ticket. */
   readonly request?: Uint8Array | undefined;
+  /** Only set in a list: why the item, or its last attempt, has failed. */
+  readonly failure?: { readonly code: string; readonly message: string } | undefined;
   /** The last attempts, oldest first. Only set if the item is read by its ticket. */
   readonly lastAttempts?: readonly Attempt[] | undefined;
 }
@@ -153,6 +160,8 @@ export interface ItemLease {
   end: LeaseEnd | undefined;
   /** It lapsed after the start, but no failed attempt was counted. */
   isInterrupted?: true;
+  /** The number of its last Save that this primary has applied. */
+  savedNumber?: number;
   /** The previous delivery (only one), so that a duplicate of its settlement is recognized. */
   previous: ItemLease | undefined;
 }
@@ -187,6 +196,19 @@ export interface Debounce {
   readonly changedAtMs: number;
 }
 
+/** What a worker has saved of an item's progress. See ../items/checkpoints.ts. */
+export interface Checkpoint {
+  /** The queue does not read it. It is empty after a restart, and then counts as none. */
+  readonly data: Uint8Array;
+  /** How often a redrive has started the item again. */
+  readonly generation: number;
+  /** The failures of this run that `failed` no longer counts, because progress has followed. */
+  readonly earlierFailures: number;
+  /** The hash of the data that the running attempt began with, once that attempt has saved. */
+  readonly hashBefore: number | undefined;
+  readonly savedAtMs: number;
+}
+
 /** The properties that are fixed when an item is accepted. */
 export interface ItemInit {
   readonly sequence: number;
@@ -201,6 +223,11 @@ export interface ItemInit {
   readonly orderingKey: string | undefined;
   readonly fairnessKey?: string | undefined;
   readonly uniqueKey?: string | undefined;
+  /** This label and the next change neither when nor where the item runs. */
+  readonly kind?: string | undefined;
+  readonly batch?: string | undefined;
+  /** Instead of the Demand's `retry.maxAttempts`. */
+  readonly maxAttempts?: number | undefined;
   /** The time of its schedule, or its `runAt`. Only the worker uses it. */
   readonly scheduledEpochMs?: number | undefined;
   readonly debounce?: Debounce | undefined;
@@ -221,6 +248,8 @@ export interface ItemInit {
 export type Replacement = Pick<
   Item,
   | "request"
+  | "kind"
+  | "maxAttempts"
   | "contractTag"
   | "traceparent"
   | "deadlineAtMs"
@@ -242,6 +271,10 @@ export class Item implements ItemInit {
   readonly orderingKey: string | undefined;
   readonly fairnessKey: string | undefined;
   readonly uniqueKey: string | undefined;
+  kind: string | undefined;
+  readonly batch: string | undefined;
+  maxAttempts: number | undefined;
+  checkpoint: Checkpoint | undefined;
   readonly idempotencyKey: string | undefined;
   readonly digest: string;
   traceparent: string;
@@ -302,6 +335,9 @@ export class Item implements ItemInit {
     this.orderingKey = init.orderingKey;
     this.fairnessKey = init.fairnessKey;
     this.uniqueKey = init.uniqueKey;
+    this.kind = init.kind;
+    this.batch = init.batch;
+    this.maxAttempts = init.maxAttempts;
     this.idempotencyKey = init.idempotencyKey;
     this.digest = init.digest;
     this.traceparent = init.traceparent;
@@ -327,8 +363,15 @@ export function waitsForRetry(item: KnownItem): boolean {
 }
 
 /** Whether an open item has had its chance and is not running, so that newer work may end it. */
-export function hasFailedAndWaits({ state, failed, holds }: Item): boolean {
-  return (state === "ready" || state === "delayed") && failed + holds > 0;
+export function hasFailedAndWaits(item: Item): boolean {
+  const { state, failed, holds } = item;
+  const waits = state === "ready" || state === "delayed";
+  return waits && failed + holds > 0 && checkpointBytes(item) === 0;
+}
+
+/** 0 if the item has no checkpoint. With one, it counts as running until it ends. */
+export function checkpointBytes(item: KnownItem): number {
+  return item instanceof Item ? (item.checkpoint?.data.length ?? 0) : 0;
 }
 
 /** The states that an item never leaves. */
@@ -350,6 +393,8 @@ export class EndedItem {
   readonly createdAtMs: number;
   readonly idempotencyKey: string | undefined;
   readonly orderingKey: string | undefined;
+  readonly kind: string | undefined;
+  readonly batch: string | undefined;
   readonly digest: string;
   submitter: string | undefined;
   /** Undefined if the ticket can be computed from the sequence. */
@@ -395,6 +440,8 @@ export class EndedItem {
     this.createdAtMs = item.createdAtMs;
     this.idempotencyKey = item.idempotencyKey;
     this.orderingKey = item.orderingKey;
+    this.kind = item.kind;
+    this.batch = item.batch;
     this.digest = item.digest;
     this.submitter = item.submitter;
     this.foreignTicket = item.hasForeignTicket ? item.ticket : undefined;

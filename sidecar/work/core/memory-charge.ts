@@ -17,6 +17,9 @@
  * - a pod declines a fill whose open items do not fit, unless it is the backup already;
  * - a pod that is being filled drops its old replica, unless it is the backup.
  *
+ * Checkpoints may use the reserve too (../items/checkpoints.ts), and so may one page of each level
+ * of batches (../queue/batch-calls.ts). A queue that is full could not end its items otherwise.
+ *
  * **Ended items give way.** Outcomes, dead items and retained keys have limits for each Demand, but
  * many Demands share a pod. When it is nearly full, each primary evicts its part of the oldest
  * ones, until they take half of the charge. Beyond the reserve they keep only 1/32.
@@ -45,9 +48,9 @@ export interface PodMemory {
   readonly others: Charge;
 }
 
-/** The needs of an add. One that replaces the request of an item needs only the difference. */
+/** The needs of an add or a page. An add that replaces a request needs only the difference. */
 export interface Growth {
-  readonly items: 0 | 1;
+  readonly items: number;
   readonly bytes: number;
 }
 
@@ -90,16 +93,18 @@ export function exceededPart(charge: Charge, memory: PodMemory): LimitedPart | u
 /**
  * Whether a Demand with this charge would exceed even the pod's reserve.
  * @param counted with `open`, ended items do not count, because their primaries will evict them.
+ * @param usable the part of the reserve that it may use.
  */
 export function exceedsReserve(
   charge: Charge,
   { limit, others }: PodMemory,
   counted: "all" | "open",
+  usable = 1,
 ): boolean {
   const sum = addCharges(charge, others);
   const totalBytes = sum.totalBytes - (counted === "open" ? sum.endedBytes : 0);
   const needed = { ...sum, totalBytes, heapBytes: Math.min(sum.heapBytes, totalBytes) };
-  return excessBytes(needed, limit, 1 + reserveShare) > 0;
+  return excessBytes(needed, limit, 1 + usable * reserveShare) > 0;
 }
 
 /** The share of its ended items that each Demand of the pod must evict, from 0 to 1. */

@@ -39,6 +39,11 @@ export const invalidTicket: WorkRefusal = {
   detail: "This is not a valid ticket. Use the ticket from the answer when the item was added.",
 };
 
+export const invalidCursor: WorkRefusal = {
+  code: "INVALID_ARGUMENT",
+  detail: "This is no cursor of this call. Send `next` of the response before, or no cursor.",
+};
+
 /** The refusal for an add to a Demand that is no longer configured. */
 export function removedDemand(name: string): WorkRefusal {
   const detail =
@@ -71,6 +76,10 @@ export function refused(refusal: WorkRefusal): {
   readonly refusal: WorkRefusal;
 } {
   return { ok: false, refusal };
+}
+
+export function refusalIf(refusal: WorkRefusal | undefined): WorkResult<never> | undefined {
+  return refusal && refused(refusal);
 }
 
 export type WorkErrorCode = "INVALID_OPTION" | "BROKEN_INVARIANT";

@@ -75,7 +75,7 @@ export interface QueueTally extends Pick<DemandTotals, "added" | "done" | "faile
 }
 
 export interface ItemPage {
-  /** In the order of `compareTickets`. */
+  /** In the order of their sequences. */
   readonly items: readonly ItemInfo[];
   /** Whether more items follow the last one. */
   readonly more: boolean;

@@ -3,6 +3,7 @@
  * disk, other pods and workers, and returns replies to their callers. replication/queue-pod.ts
  * explains the protocol.
  */
+import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { BatchEngine, BatchPump } from "../../../runtime/engine/batch-pump.ts";
 import type { DemandReport, ReplicationReport } from "../../reports/demand-report.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
@@ -14,11 +15,12 @@ import { AddedOutcomes } from "./added-outcomes.ts";
 import type { NodeContract } from "./contracts.ts";
 import { EarlierTotals } from "./earlier-totals.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
-import type { DeadSelection, DemandReply, WorkPeer } from "../queue/demand-events.ts";
+import type { Bulk, BulkSlice, DemandReply, WorkPeer } from "../queue/demand-events.ts";
 import { type DemandOptions, isOneQueue } from "../items/demand-options.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { ItemInfo, SystemCode } from "../core/item.ts";
 import type { FailureGroup } from "../items/failure-counts.ts";
+import { noItems } from "../items/kinds.ts";
 import { QueueHistory } from "../items/queue-history.ts";
 import { removedDemand } from "../core/refusal.ts";
 import type { DemandSnapshot, OutcomeEntry, QueueExposure } from "../core/snapshot.ts";
@@ -28,7 +30,7 @@ import { createHostPump, type HostComponents } from "./host-components.ts";
 import { decodeToDemand, encodeToProvider } from "../wire/work-messages.ts";
 import type { MemoryLedger } from "./memory-ledger.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
-import { PendingCalls, refusalOf } from "./pending-calls.ts";
+import { type NoReply, PendingCalls, refusalOf } from "./pending-calls.ts";
 import { noReply, uncommitted, whyNotInQueue } from "./host-refusals.ts";
 import type { LogSlots } from "./log-slots.ts";
 import type { QueuePod, QueuePodEffect, QueuePodInput } from "../replication/index.ts";
@@ -39,7 +41,6 @@ import { noRow, TableHost } from "./table-host.ts";
 import { isSamePrepared, type PreparedDemand } from "./work-options.ts";
 import type {
   AddOptions,
-  DeadItemsResult,
   ExplanationView,
   ItemState,
   Unsubscribe,
@@ -263,44 +264,49 @@ export class DemandHost implements ChannelHandler {
   }
 
   cancel(sequence: number): Promise<Result<ItemInfo>> {
-    return this.#change("cancel", sequence);
+    return this.#change(sequence, (call) => ({ type: "cancel", call, sequence }));
   }
 
   /** Starts the next run of a dead item, or ends the delay of a delayed one. */
-  redrive(sequence: number): Promise<Result<ItemInfo>> {
-    return this.#change("redrive", sequence);
+  redrive(sequence: number, restart?: boolean): Promise<Result<ItemInfo>> {
+    return this.#change(sequence, (call) => ({ type: "redrive", call, sequence, restart }));
   }
 
-  /** Discards dead items, or redrives as many as the queue has capacity for. */
-  deadItems(
-    action: "redrive" | "discard",
-    selection: DeadSelection,
-  ): Promise<Result<DeadItemsResult>> {
-    if (!this.isPrimary) return Promise.resolve({ ok: true, value: { done: 0, left: 0 } });
-    if (!this.isServing) return Promise.resolve(this.#stalled());
-    return new Promise((resolve) => {
-      const call = this.#calls.open((reply) => {
-        if (reply.kind !== "deadItems") resolve(refusalOf(reply, noReply));
-        else {
-          const { sequences, left, skipped } = reply;
-          resolve({ ok: true, value: { done: sequences.length, left, skipped } });
-        }
-      });
-      this.#pump.handle({ type: "deadItems", call, action, selection });
-    });
+  /** See `ProducerService.bulk`. A pod that is not the primary has no items, holds or pause. */
+  async bulk(bulk: Bulk): Promise<Result<BulkSlice>> {
+    const empty = { counts: noItems(), skipped: 0, isFull: false };
+    if (!this.isPrimary) return { ok: true, value: empty };
+    return this.#call(
+      (call) => ({ type: "bulk", call, bulk }),
+      (reply) => (reply.kind === "slice" ? reply.slice : undefined),
+    );
   }
 
   /** See `ProducerService.liftHolds`. */
-  liftHolds(fairnessKey: string | undefined): Promise<Result<number>> {
-    if (!this.isPrimary) return Promise.resolve({ ok: true, value: 0 });
-    if (!this.isServing) return Promise.resolve(this.#stalled());
-    return new Promise((resolve) => {
-      const call = this.#calls.open((reply) => {
-        if (reply.kind !== "holdsLifted") resolve(refusalOf(reply, noReply));
-        else resolve({ ok: true, value: reply.count });
-      });
-      this.#pump.handle({ type: "liftHolds", call, fairnessKey });
-    });
+  async liftHolds(fairnessKey: string | undefined): Promise<Result<number>> {
+    if (!this.isPrimary) return { ok: true, value: 0 };
+    return this.#call(
+      (call) => ({ type: "liftHolds", call, fairnessKey }),
+      (reply) => (reply.kind === "holdsLifted" ? reply.count : undefined),
+    );
+  }
+
+  /** @returns whether anything has changed. */
+  async setPaused(isPaused: boolean): Promise<Result<boolean>> {
+    if (!this.isPrimary) return { ok: true, value: false };
+    return this.#call(
+      (call) => ({ type: "setPaused", call, isPaused }),
+      (reply) => (reply.kind === "pauseSet" ? reply.hasChanged : undefined),
+    );
+  }
+
+  /** See `Demands.batch`. */
+  batch(batch: BatchCall, contractTag = contractTagOf(this.contract.work)): Promise<Result<Batch>> {
+    if (this.table !== undefined) return this.table.batch(batch);
+    return this.#call(
+      (call) => ({ type: "batch", call, batch, contractTag }),
+      (reply) => (reply.kind === "batch" ? reply.batch : undefined),
+    );
   }
 
   /** Resolves when every change so far is committed, or to false if it may never be. */
@@ -584,21 +590,27 @@ export class DemandHost implements ChannelHandler {
     this.#pump.handle({ type: "addCancelled", call });
   };
 
-  #stalled(): Result<never> {
-    return { ok: false, refusal: primaryAway(this.#components.self.nodeId) };
-  }
-
-  #change(type: "cancel" | "redrive", sequence: number): Promise<Result<ItemInfo>> {
-    if (!this.isServing) return Promise.resolve(this.#stalled());
+  /** @param read runs in the tick of the reply. It returns undefined for a refusal. */
+  #call<T>(
+    inputOf: (call: number) => QueuePodInput,
+    read: (reply: DemandReply | NoReply) => T | undefined,
+  ): Promise<Result<T>> {
+    const { nodeId } = this.#components.self;
+    if (!this.isServing) return Promise.resolve({ ok: false, refusal: primaryAway(nodeId) });
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
-        const changed = ["cancelled", "redriven", "woken"].includes(reply.kind);
-        // Read the item now, because a later tick may drop it.
-        const item = changed ? this.item(sequence) : undefined;
-        resolve(item === undefined ? refusalOf(reply, noReply) : { ok: true, value: item });
+        const value = read(reply);
+        resolve(value === undefined ? refusalOf(reply, noReply) : { ok: true, value });
       });
-      this.#pump.handle({ type, call, sequence });
+      this.#pump.handle(inputOf(call));
     });
+  }
+
+  /** It reads the item at once, because a later tick may drop it. */
+  #change(sequence: number, inputOf: (call: number) => QueuePodInput): Promise<Result<ItemInfo>> {
+    return this.#call(inputOf, ({ kind }) =>
+      ["cancelled", "redriven", "woken"].includes(kind) ? this.item(sequence) : undefined,
+    );
   }
 
   /** Adds the attempts and a dead item's request, which lists and streams leave out. */

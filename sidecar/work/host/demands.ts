@@ -1,12 +1,14 @@
+import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { apiLimits } from "../../http/limits.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import { isNodeId } from "../../../runtime/pure/node-id.ts";
 import { removedRetentionMs } from "../../terms/term-authority.ts";
 import { type Result, refusal, unknownResource } from "../../refusals/refusal.ts";
 import type {
   AddOptions,
+  Bulk,
+  BulkResult,
   ClockReadings,
-  DeadItemsQuery,
-  DeadItemsResult,
   ExplanationView,
   ItemsPage,
   ItemsQuery,
@@ -14,10 +16,11 @@ import type {
   ItemInfo,
   LiftedHolds,
   OutcomeEvent,
+  PauseResult,
   ProducerService,
   Unsubscribe,
 } from "../service/work-service.ts";
-import { invalidTicket } from "../core/refusal.ts";
+import { invalidCursor, invalidTicket, refused } from "../core/refusal.ts";
 import { droppedOutcome, parseTicket, type TicketParts } from "../core/ticket.ts";
 import { truncatePage } from "../service/item-pages.ts";
 import type { MemorySample } from "../../../runtime/process/memory-alarm.ts";
@@ -26,7 +29,7 @@ import { DemandHost, type DemandHostEvents } from "./demand-host.ts";
 import type { HostComponents } from "./host-components.ts";
 import { MemoryLedger } from "./memory-ledger.ts";
 import type { OutcomeWaiters } from "./outcome-streams.ts";
-import { changeDeadRows, listRows } from "./table-calls.ts";
+import { bulkOfRows, listRows } from "./table-calls.ts";
 import { rowIdOf } from "../window/index.ts";
 import type { PreparedDemand } from "./work-options.ts";
 
@@ -46,6 +49,8 @@ export interface DemandsComponents extends HostComponents {
    * @default its items are retained for 10 minutes
    */
   readonly endsRemoved?: boolean;
+  /** No other node exists, so any queue can have batches. */
+  readonly isOnlyNode?: boolean | undefined;
 }
 
 /** The Demands of this node and the items of their queues. It has one host for each Demand. */
@@ -140,17 +145,20 @@ export class Demands {
   }
 
   /** One page of this node's own queue. */
-  async items(demand: string, { after, ...query }: ItemsQuery): Promise<Result<ItemsPage>> {
+  async items(
+    demand: string,
+    { filter, limit, cursor = "0" }: ItemsQuery,
+  ): Promise<Result<ItemsPage>> {
     const host = this.#hosts.get(demand);
     if (host === undefined) return this.#unknown(demand);
-    const cursor = after === undefined ? undefined : parseUntrustedTicket(after);
-    if (after !== undefined && cursor?.demand !== demand) return invalidCursor;
+    if (!/^\d{1,15}$/.test(cursor)) return refused(invalidCursor);
+    const page = { limit: Math.min(limit, apiLimits.pageItems), after: Number(cursor) };
     if (host.table !== undefined) {
-      const rows = await listRows(host, host.table, { ...query, ...(after && { after }) });
+      const rows = await listRows(host, host.table, filter, page);
       return rows.ok ? { ok: true, value: truncatePage(rows.value) } : rows;
     }
-    const page = truncatePage(host.queue.list({ ...query, after: cursor }));
-    return { ok: true, value: { ...page, ...this.#coverageOf(host) } };
+    const found = host.queue.list(filter, page, this.#components.clock.nowMs());
+    return { ok: true, value: { ...truncatePage(found), ...this.#coverageOf(host) } };
   }
 
   /**
@@ -220,44 +228,48 @@ export class Demands {
     return (parts && this.#hosts.get(parts.demand)?.isIssuerOf(ticket, parts)) ?? true;
   }
 
-  cancel(ticket: string): Promise<Result<ItemInfo>> {
-    return this.#change("cancel", ticket);
+  async cancel(ticket: string): Promise<Result<ItemInfo>> {
+    return this.#change(ticket, (host, sequence) => host.cancel(sequence));
   }
 
-  redrive(ticket: string): Promise<Result<ItemInfo>> {
-    return this.#change("redrive", ticket);
+  async redrive(ticket: string, restart?: boolean): Promise<Result<ItemInfo>> {
+    return this.#change(ticket, (host, sequence) => host.redrive(sequence, restart));
   }
 
-  async #change(action: "cancel" | "redrive", ticket: string): Promise<Result<ItemInfo>> {
+  #change(ticket: string, act: (host: DemandHost, sequence: number) => Promise<Result<ItemInfo>>) {
     return this.withItem(ticket, () => {
       const found = this.find(ticket);
-      return found.ok ? found.value.host[action](found.value.sequence) : found;
+      return found.ok ? act(found.value.host, found.value.sequence) : found;
     });
   }
 
   /** Covers only this node's queue. Tickets of items at other pods match nothing. */
-  async deadItems(
-    demand: string,
-    action: "redrive" | "discard",
-    { tickets, ...selection }: DeadItemsQuery,
-  ): Promise<Result<DeadItemsResult>> {
+  async bulk(demand: string, bulk: Bulk): Promise<Result<BulkResult>> {
     const host = this.#hosts.get(demand);
     if (host === undefined) return this.#unknown(demand);
-    const sequences = tickets && new Set<number>();
-    for (const [index, ticket] of tickets?.entries() ?? []) {
-      if (parseUntrustedTicket(ticket) === undefined) {
-        return { ok: false, refusal: { ...invalidTicket, fieldPath: `tickets[${index}]` } };
-      }
-      sequences?.add(host.queue.sequenceOf(ticket) ?? 0);
-    }
-    if (host.table !== undefined && host.isPrimary) {
-      return changeDeadRows(host, host.table, action, {
-        ...selection,
-        ...(tickets && { tickets }),
-      });
-    }
-    const result = await host.deadItems(action, { ...selection, sequences });
+    if (host.table !== undefined && host.isPrimary) return bulkOfRows(host, host.table, bulk);
+    const result = await host.bulk(bulk);
     return result.ok ? { ok: true, value: { ...result.value, ...this.#coverageOf(host) } } : result;
+  }
+
+  async setPaused(demand: string, isPaused: boolean): Promise<Result<PauseResult>> {
+    const host = this.#hosts.get(demand);
+    if (host === undefined) return this.#unknown(demand);
+    const result = await host.setPaused(isPaused);
+    return result.ok
+      ? { ok: true, value: { hasChanged: result.value, ...this.#coverageOf(host) } }
+      : result;
+  }
+
+  /** @param contractTag that of the pod which has checked the page. @default this pod's */
+  async batch(demand: string, call: BatchCall, contractTag?: number): Promise<Result<Batch>> {
+    const host = this.#hosts.get(demand);
+    if (host === undefined) return this.#unknown(demand);
+    if (host.isReplicated || this.#components.isOnlyNode) return host.batch(call, contractTag);
+    const detail =
+      `The Demand ${demand} has a queue in each pod, so a parent could not find its batch again. ` +
+      "Give it the durability Replicated or Postgres.";
+    return refusal("INVALID_ARGUMENT", detail);
   }
 
   async liftHolds(demand: string, fairnessKey: string | undefined): Promise<Result<LiftedHolds>> {
@@ -440,14 +452,5 @@ const shuttingDown = {
     code: "QUEUE_AWAY",
     detail: "This sidecar is shutting down. Try again, or ask another pod of the Demand.",
     retryAfterMs: 1_000,
-  },
-} as const;
-
-const invalidCursor = {
-  ok: false,
-  refusal: {
-    code: "INVALID_ARGUMENT",
-    detail: "This is no cursor of this list. Send `next` of the page before, or no cursor.",
-    fieldPath: "query.cursor",
   },
 } as const;

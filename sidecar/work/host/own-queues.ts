@@ -17,7 +17,7 @@ import type {
   RowPage,
   RowQuery,
 } from "../service/own-queue-service.ts";
-import type { ItemState, ItemInfo } from "../service/work-service.ts";
+import type { ItemState } from "../service/work-service.ts";
 
 type Components = Pick<HostComponents, "self" | "clock" | "wallClock">;
 
@@ -93,12 +93,13 @@ export class OwnQueues implements OwnQueueService {
     return this.#demands.withItem(ticket, () => this.#item(ticket));
   }
 
-  async withPayloads(ticket: string): Promise<Result<ItemInfo>> {
+  async withPayloads(ticket: string): ReturnType<OwnQueueService["withPayloads"]> {
     return this.#demands.withItem(ticket, () => this.#withPayloads(ticket));
   }
 
   #searchQueues(hosts: readonly DemandHost[], search: ItemSearch): SourceEntry[] {
-    const { items, next } = searchItems(new Map(hosts.map((it) => [it, it.queue])), search);
+    const queues = new Map(hosts.map((it) => [it, it.queue]));
+    const { items, next } = searchItems(queues, search, this.#components.clock.nowMs());
     const offsetMs = this.#offsetMs();
     const entryOf = ({ createdAtMs, sequence }: Age): SourceEntry => ({
       createdAtMs: createdAtMs + offsetMs,
@@ -128,7 +129,7 @@ export class OwnQueues implements OwnQueueService {
     const page = found.sort((one, other) => other.id - one.id).slice(0, limit);
     const [entries, isMatch, offsetMs] = [
       new Array<SourceEntry>(),
-      matcherOf(search),
+      matcherOf(search, this.#components.clock.nowMs()),
       this.#offsetMs(),
     ];
     for (const [host, own] of Map.groupBy(page, (it) => it.host)) {
@@ -169,21 +170,21 @@ export class OwnQueues implements OwnQueueService {
     return { ok: true, value: { ...row, attempts } };
   }
 
-  #withPayloads(ticket: string): Result<ItemInfo> {
+  #withPayloads(ticket: string): Awaited<ReturnType<OwnQueueService["withPayloads"]>> {
     const found = this.#find(ticket);
     if (!found.ok) return found;
     const { host, sequence, item } = found.value;
     const details = host.queue.details(sequence, this.#components.clock.nowMs());
-    return { ok: true, value: { ...item, request: details?.request } };
+    const { request, checkpoint } = details ?? {};
+    return { ok: true, value: { ...item, request, checkpoint } };
   }
 
   async change(action: ItemAction, tickets: readonly string[]): Promise<ItemChanges> {
-    // One call for each queue, because a discard scans all its dead items.
-    const discards = new Map<DemandHost, Promise<Result<unknown>>>();
     const change = (ticket: string): Result<unknown> | Promise<Result<unknown>> => {
       const found = this.#find(ticket);
       if (!found.ok) return found;
       const { host, sequence, item } = found.value;
+      if (action === "restart") return host.redrive(sequence, true);
       if (action === "redrive") {
         const isInBulk = tickets.length > 1 && item.state === "delayed";
         return isInBulk && !host.queue.details(sequence, 0)?.waitsForRetry
@@ -192,12 +193,7 @@ export class OwnQueues implements OwnQueueService {
       }
       if (action === "cancel") return item.state === "cancelled" ? repeated : host.cancel(sequence);
       if (item.state !== "dead") return notDead(item.state);
-      // The rows of a table are in its queue at different times.
-      if (host.table)
-        return host.deadItems("discard", { sequences: new Set([sequence]), limit: 1 });
-      const discard = discards.get(host) ?? discardLater(host, tickets);
-      discards.set(host, discard);
-      return discard;
+      return host.bulk({ action, filter: { tickets: [ticket] } });
     };
     const results = await Promise.all(
       [...new Set(tickets)].map(async (ticket) => ({
@@ -237,6 +233,8 @@ export class OwnQueues implements OwnQueueService {
       ticket: item.ticket,
       demand: name,
       state: item.state,
+      kind: item.kind,
+      batch: item.batch,
       createdAtMs: item.createdAtMs + offsetMs,
       priority: item.priority,
       attemptCount: item.acquired,
@@ -284,16 +282,6 @@ function previewOf(
   if (line === undefined) return undefined;
   const isWhole = request.length < maxExcerptBytes && line.length <= maxLength;
   return isWhole ? line : `${line.slice(0, maxLength).toWellFormed()}…`;
-}
-
-/** Begins after the caller has looked up all tickets, so that none has been discarded by then. */
-async function discardLater(
-  host: DemandHost,
-  tickets: readonly string[],
-): Promise<Result<unknown>> {
-  await Promise.resolve();
-  const sequences = new Set(tickets.flatMap((ticket) => host.queue.sequenceOf(ticket) ?? []));
-  return host.deadItems("discard", { sequences, limit: sequences.size });
 }
 
 function notDead(state: ItemState): Result<never> {

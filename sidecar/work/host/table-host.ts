@@ -3,6 +3,7 @@
  * `WindowPod`, inserts adds, and has the upkeep of the table while the pod is the primary.
  * ../window/window.ts explains the protocol.
  */
+import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { payloadFromJson, redactedDetail } from "../../http/bodies/payload.ts";
 import { type Refusal, refusal, type Result } from "../../refusals/refusal.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
@@ -129,6 +130,10 @@ export class TableHost {
     if (options.withoutOutcome !== true) this.pod.watch(added.value.ticket);
     this.#parts.later({ type: "added" });
     return added;
+  }
+
+  batch(_call: BatchCall): Promise<Result<Batch>> {
+    throw new Error("TO BE BUILT");
   }
 
   /** @returns false if this pod awaits too many outcomes. */

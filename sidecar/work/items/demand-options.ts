@@ -19,6 +19,7 @@ export interface Schedule {
   readonly timeZone: string;
   /** The encoded request of each item. */
   readonly request: Uint8Array;
+  readonly kind?: string | undefined;
 }
 
 const mebibyte = 1_048_576;

@@ -53,10 +53,6 @@ export class FailureGroups {
     return this.#members.size;
   }
 
-  items(): Iterable<Item> {
-    return this.#members.keys();
-  }
-
   counts(): Map<string, number> {
     return new Map([...this.#groups.values()].map(({ code, count }) => [code, count]));
   }

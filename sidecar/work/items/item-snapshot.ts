@@ -1,17 +1,9 @@
 import { type KnownItem, Item, type ItemInfo } from "../core/item.ts";
-import { parseTicket, type TicketParts, type Tickets } from "../core/ticket.ts";
+import type { Tickets } from "../core/ticket.ts";
 
 export function ticketOf(item: KnownItem, tickets: Tickets): string {
   if (item instanceof Item) return item.ticket;
   return item.foreignTicket ?? tickets.write(item.sequence);
-}
-
-/** The parts of an item's ticket. Only a foreign one has to be parsed. */
-export function ticketPartsOf(item: KnownItem, tickets: Tickets): TicketParts {
-  const hasForeignTicket =
-    item instanceof Item ? item.hasForeignTicket : item.foreignTicket !== undefined;
-  const parts = hasForeignTicket ? parseTicket(ticketOf(item, tickets)) : undefined;
-  return parts ?? tickets.partsOf(item.sequence);
 }
 
 export function itemInfoOf(item: KnownItem, tickets: Tickets): ItemInfo {
@@ -22,6 +14,8 @@ export function itemInfoOf(item: KnownItem, tickets: Tickets): ItemInfo {
     ticket: ticketOf(item, tickets),
     demand: tickets.demand,
     state: item.state,
+    kind: item.kind,
+    batch: item.batch,
     acquired: item.acquired,
     failed: item.failed,
     priority: item.priority,

@@ -1,6 +1,8 @@
 import type { ItemCounts } from "../../reports/demand-report.ts";
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { type Age, AgeIndex } from "./age-index.ts";
+import { Batches } from "./batches.ts";
+import { checkpointOfNextRun, Checkpoints } from "./checkpoints.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { type FailureGroup, FailureGroups, WorkerCounts } from "./failure-counts.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
@@ -21,6 +23,7 @@ import {
 } from "../core/item.ts";
 import { attemptBytes, truncateAttempts, withoutStack } from "./item-attempts.ts";
 import { ticketOf } from "./item-snapshot.ts";
+import { Kinds } from "./kinds.ts";
 import { Limiter } from "./limiter.ts";
 import { maxExcerptBytes } from "../core/limits.ts";
 import { addCharges, type Charge, chargeOf, recordBytes } from "../core/memory-charge.ts";
@@ -55,6 +58,9 @@ export class ItemStore {
   readonly records: StateRecords;
   readonly limiter: Limiter;
   readonly retainedKeys: RetainedKeys;
+  readonly batches: Batches;
+  readonly checkpoints = new Checkpoints();
+  readonly kinds = new Kinds();
   readonly receipts = new Receipts((sequence) => this.#changed?.add(sequence));
   readonly workers = new WorkerCounts();
   readonly retries = new Retries();
@@ -104,6 +110,7 @@ export class ItemStore {
     this.records = new StateRecords(tickets, (sequence) => this.#changed?.add(sequence));
     this.limiter = new Limiter(this.ready, this.records);
     this.retainedKeys = new RetainedKeys(this.records);
+    this.batches = new Batches(this.records);
     this.#tickets = tickets;
   }
 
@@ -146,8 +153,9 @@ export class ItemStore {
 
   #openCharge(): Charge {
     const keyBytes = this.#keyBytes.open + this.limiter.sizeBytes + this.ready.uniqueKeys.sizeBytes;
-    const heapBytes = this.pendingItems * recordBytes.item + this.#attemptBytes + keyBytes;
-    return chargeOf(heapBytes, this.#pendingBytes);
+    const stringBytes = this.#attemptBytes + keyBytes + this.batches.sizeBytes;
+    const heapBytes = this.pendingItems * recordBytes.item + stringBytes;
+    return chargeOf(heapBytes, this.#pendingBytes + this.checkpoints.sizeBytes);
   }
 
   /** The number of the last outcome, or 0. */
@@ -254,9 +262,14 @@ export class ItemStore {
     return changed;
   }
 
-  /** All items, ordered by sequence. */
+  /** All items, in no particular order. */
   all(): IterableIterator<KnownItem> {
     return this.#items.values();
+  }
+
+  /** The items whose sequences are above this one, in their order. They may change meanwhile. */
+  after(sequence: number): Iterable<KnownItem> {
+    return this.#items.after(sequence);
   }
 
   /** Adds a new item. It is ready at once, or delayed until `readyAtMs`. */
@@ -266,7 +279,7 @@ export class ItemStore {
     if (item.hasForeignTicket) this.#foreign.set(item.ticket, item.sequence);
     if (item.idempotencyKey !== undefined) this.#keys.set(item.idempotencyKey, item);
     this.#countPending(item, 1);
-    this.#byState[item.state].add(item);
+    this.#enterState(item);
     this.#append(item);
     if (readyAtMs > nowMs) this.#delay(item, readyAtMs);
     else this.#makeReady(item, nowMs);
@@ -277,7 +290,9 @@ export class ItemStore {
     expectState(item, item.state === "ready" || item.state === "delayed");
     this.#changed?.add(item.sequence);
     this.#countPending(item, -1);
+    this.kinds.countState(item, -1);
     Object.assign(item, replacement);
+    this.kinds.countState(item, 1);
     if (item.acquired > 0) {
       resetAttempts(item);
       item.attempts = [];
@@ -382,7 +397,7 @@ export class ItemStore {
       this.#dead.add(item, nowMs);
       this.#deadCounts.add(item);
       this.ready.uniqueKeys.addDead(item);
-      this.#byState.dead.add(item);
+      this.#enterState(item);
     } else {
       // A stack trace would displace outcomes, and nobody mends an item that is done.
       if (state === "done" && item.attempts.length > 0) item.attempts = withoutStack(item.attempts);
@@ -391,7 +406,7 @@ export class ItemStore {
       this.#items.set(item.sequence, ended);
       if (this.#ownsKey(item)) this.#keys.set(ended.idempotencyKey ?? "", ended);
       this.#outcomes.add(ended, nowMs);
-      this.#byState[state].add(ended);
+      this.#enterState(ended);
     }
   }
 
@@ -401,11 +416,6 @@ export class ItemStore {
     if (known?.outcome === undefined || known.submitter === undefined) return;
     known.submitter = undefined;
     this.#changed?.add(sequence);
-  }
-
-  /** The dead items that ended at or before `atMs`, oldest first. Scans all dead items. */
-  deadBefore(atMs: number): Item[] {
-    return this.#dead.endedBy(atMs).filter((known) => known instanceof Item);
   }
 
   /** The most recent item that is still dead, and when it died. */
@@ -421,8 +431,11 @@ export class ItemStore {
     this.#remove(item);
   }
 
-  /** dead → ready. Starts run n + 1 at the back of the queue, with a new deadline. */
-  redrive(item: Item, nowMs: number): void {
+  /**
+   * dead → ready. Starts run n + 1 at the back of the queue, with a new deadline.
+   * @param restarts the run begins without the checkpoint.
+   */
+  redrive(item: Item, nowMs: number, restarts = false): void {
     expectState(item, item.state === "dead");
     this.#changed?.add(item.sequence);
     this.#dead.remove(item);
@@ -432,6 +445,8 @@ export class ItemStore {
     item.outcome = undefined;
     item.attempts = this.#truncate(item.attempts);
     item.run += 1;
+    item.checkpoint = checkpointOfNextRun(item, restarts);
+    this.batches.countEnded(item.batch, "dead", -1, nowMs);
     resetAttempts(item);
     item.order = 0;
     item.deadlineAtMs = nowMs + item.lifetimeMs;
@@ -448,6 +463,7 @@ export class ItemStore {
     this.#trimExcerpts(this.isShortOfMemory ? 0 : freeBytes);
     for (const item of this.#dead.trim(options.deadLetter, nowMs)) this.#remove(item);
     this.receipts.expire(nowMs);
+    this.batches.expire(nowMs);
     this.retainedKeys.trim(options, nowMs);
   }
 
@@ -513,6 +529,7 @@ export class ItemStore {
       this.#outcomes.nextDeadlineMs(options.retention),
       this.#dead.nextDeadlineMs(options.deadLetter),
       this.receipts.nextDeadlineMs,
+      this.batches.nextDeadlineMs,
       this.limiter.nextDeadlineMs(),
       this.retainedKeys.nextDeadlineMs(options),
     );
@@ -537,7 +554,8 @@ export class ItemStore {
   #countPending(item: Item, change: 1 | -1): void {
     const ownBytes = textBytes(item.idempotencyKey) + textBytes(item.uniqueKey);
     const sharedBytes = textBytes(item.orderingKey) + textBytes(item.fairnessKey);
-    this.#keyBytes.open += change * (ownBytes + sharedBytes);
+    const labelBytes = textBytes(item.kind) + textBytes(item.batch);
+    this.#keyBytes.open += change * (ownBytes + sharedBytes + labelBytes);
     this.#pendingBytes += change * item.request.length;
     if (item.attempts.length > 0) this.#attemptBytes += change * attemptBytes(item);
   }
@@ -563,6 +581,8 @@ export class ItemStore {
     this.#lastPosition = Math.max(this.#lastPosition + 1, item.position);
     item.position = this.#lastPosition;
     this.ready.join(item, this.limiter.join(item.fairnessKey));
+    this.batches.countOpen(item, 1);
+    if (item.checkpoint !== undefined) this.checkpoints.join(item);
   }
 
   /** Takes an item out of everything that lists or counts open items. */
@@ -572,6 +592,8 @@ export class ItemStore {
     this.#countPending(item, -1);
     this.limiter.leave(laneOf(item).key);
     item.lane = undefined;
+    this.batches.countOpen(item, -1);
+    if (item.checkpoint !== undefined) this.checkpoints.leave(item);
   }
 
   #endAttempt(item: Item, nowMs: number): void {
@@ -612,6 +634,7 @@ export class ItemStore {
     const ticket = known instanceof Item ? known.ticket : known.foreignTicket;
     if (ticket !== undefined) this.#foreign.delete(ticket);
     this.#byState[known.state].remove(known);
+    this.kinds.countState(known, -1);
     if (known.state === "dead") this.#deadCounts.remove(known);
     if (known.state === "dead") this.ready.uniqueKeys.removeDead(known);
   }
@@ -629,12 +652,18 @@ export class ItemStore {
   #setState(item: Item, state: ItemState): void {
     if (state === item.state) return;
     this.#leaveState(item);
-    this.#byState[state].add(item);
     item.state = state;
+    this.#enterState(item);
+  }
+
+  #enterState(known: KnownItem): void {
+    this.#byState[known.state].add(known);
+    this.kinds.countState(known, 1);
   }
 
   #leaveState(item: Item): void {
     this.#byState[item.state].remove(item);
+    this.kinds.countState(item, -1);
     if (item.state === "delayed") this.retries.remove(item);
   }
 }

@@ -195,6 +195,15 @@ export class Limiter {
     }
   }
 
+  /** Gives back the tokens of a grant whose attempt has done no work. */
+  returnTokens(key: Key): void {
+    const { demand, perKey } = this.#rateLimit;
+    if (demand !== undefined) this.#demand.fullAtMs -= intervalMs(demand);
+    if (perKey === undefined) return;
+    key.fullAtMs -= intervalMs(perKey);
+    this.#review(key);
+  }
+
   /** Grants no item of the key before this time. Only `liftHolds` shortens a hold. */
   hold(key: Key, untilMs: number): void {
     if (untilMs <= Math.max(key.heldUntilMs, this.#nowMs)) return;

@@ -1,6 +1,12 @@
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import type { DemandSettings } from "../../../resources/settings/index.ts";
-import { EndedItem, type KnownItem, type Item, type Outcome } from "../core/item.ts";
+import {
+  checkpointBytes,
+  EndedItem,
+  type KnownItem,
+  type Item,
+  type Outcome,
+} from "../core/item.ts";
 import { attemptBytes } from "./item-attempts.ts";
 
 /** The memory of an entry without its payloads: the item and its map entries. */
@@ -70,7 +76,7 @@ export class OutcomeLog {
     return this.#bytes;
   }
 
-  /** The part of `sizeBytes` that is not on the heap: results, and the requests of dead items. */
+  /** The part of `sizeBytes` that is not on the heap: results, and the payloads of dead items. */
   get payloadBytes(): number {
     return this.#payloadBytes;
   }
@@ -98,15 +104,6 @@ export class OutcomeLog {
     this.#count(item, -1);
     this.#excerptBytes -= excerptSizeOf(item);
     this.#compact();
-  }
-
-  /** The items that ended at or before `atMs`, oldest first. Scans the whole log. */
-  endedBy(atMs: number): KnownItem[] {
-    const out: KnownItem[] = [];
-    for (const entry of this.#entries) {
-      if (isLive(entry) && entry.atMs <= atMs) out.push(itemOf(entry));
-    }
-    return out;
   }
 
   /**
@@ -178,7 +175,8 @@ export class OutcomeLog {
   }
 
   #count(known: KnownItem, change: 1 | -1): void {
-    const requestBytes = known instanceof EndedItem ? 0 : known.request.length;
+    const requestBytes =
+      known instanceof EndedItem ? 0 : known.request.length + checkpointBytes(known);
     const resultBytes = known.outcome?.kind === "result" ? known.outcome.result.length : 0;
     this.#bytes += change * sizeOf(known);
     this.#payloadBytes += change * (requestBytes + resultBytes);
@@ -249,8 +247,9 @@ function isDead(entry: Entry | undefined): entry is DeadEntry {
 function sizeOf(known: KnownItem): number {
   const dead = known instanceof EndedItem ? undefined : known;
   const ownKeyChars = (dead?.fairnessKey?.length ?? 0) + (dead?.uniqueKey?.length ?? 0);
-  const ownBytes = (dead?.request.length ?? 0) + 2 * ownKeyChars;
-  const keyBytes = 2 * (known.orderingKey?.length ?? 0);
+  const ownBytes = (dead?.request.length ?? 0) + checkpointBytes(known) + 2 * ownKeyChars;
+  const { orderingKey = "", kind = "", batch = "" } = known;
+  const keyBytes = 2 * (orderingKey.length + kind.length + batch.length);
   return (
     entryOverheadBytes + ownBytes + keyBytes + attemptBytes(known) + outcomeBytes(known.outcome)
   );

@@ -11,7 +11,7 @@
  */
 import type { DemandReport } from "../../reports/demand-report.ts";
 import { type Item, waitsForRetry } from "../core/item.ts";
-import { failedAtMs, type FailureGroup, FailureGroups } from "./failure-counts.ts";
+import { type FailureGroup, FailureGroups } from "./failure-counts.ts";
 import { failureOf } from "./item-attempts.ts";
 
 const thresholds = { inARow: 3, failures: 5, shareOfDone: 1 / 4, successes: 10 } as const;
@@ -56,12 +56,6 @@ export class Retries {
 
   groups(): FailureGroup[] {
     return this.#waiting.largest();
-  }
-
-  /** The waiting items that failed at or before `atMs`, the earliest first. Scans them all. */
-  failedBy(atMs: number): Item[] {
-    const items = [...this.#waiting.items()].filter((item) => failedAtMs(item) <= atMs);
-    return items.sort((one, other) => failedAtMs(one) - failedAtMs(other));
   }
 
   /**

@@ -31,7 +31,7 @@ const largeStepMs = 3 * 3_600_000;
 const maxCountedTimes = 100;
 
 /** A schedule as status shows it. */
-export interface ScheduleStatus extends Omit<Schedule, "request"> {
+export interface ScheduleStatus extends Omit<Schedule, "request" | "kind"> {
   /** The last time that was handled. Before the first one, when the schedule began. */
   readonly lastEpochMs: number;
   /** Infinity if no time follows. */

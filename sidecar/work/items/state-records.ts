@@ -1,7 +1,7 @@
 /**
- * The records of a queue that are neither items nor receipts: holds, retained idempotency keys and
- * the last times of schedules. Each has a sequence of its own and the form of an item's record,
- * so replication and the write-ahead log carry them without knowing of them.
+ * The records of a queue that are neither items nor receipts: holds, retained idempotency keys,
+ * the last times of schedules, pauses and batches. Each has a sequence of its own and the form of an
+ * item's record, so replication and the write-ahead log carry them without knowing of them.
  */
 import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
@@ -9,7 +9,9 @@ import type { Tickets } from "../core/ticket.ts";
 
 /** Some state that is stored as one record. */
 export interface Recorded {
-  fields(nowMs: number): Partial<ItemRecord> & { readonly state: "hold" | "key" | "schedule" };
+  fields(
+    nowMs: number,
+  ): Partial<ItemRecord> & { readonly state: "hold" | "key" | "schedule" | "pause" | "batch" };
 }
 
 /** A record of a replica. */

@@ -3,8 +3,8 @@
  * a time, that no request is granted after a newer one, and that the newest one is not lost.
  *
  * The open items of a key form a FIFO list, of which only the first can be granted. An add replaces
- * the request of the last one, unless that is leased or was redriven, and otherwise stands behind
- * it. So a list has at most two items.
+ * the request of the last one, unless that is leased, has a checkpoint or was redriven, and
+ * otherwise stands behind it. So a list has at most two items.
  * - **Retries.** A replaced item starts afresh: its attempts and errors were those of another
  *   request. A lapsed lease is withdrawn, or its late result would complete the new request.
  * - **Two in a list.** Once the first has failed and the second is ready, the first ends as
@@ -16,7 +16,7 @@
  *   times the longest. A limit from the shortest would start an item that was postponed too early.
  */
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
-import { type Debounce, hasFailedAndWaits, type Item } from "../core/item.ts";
+import { checkpointBytes, type Debounce, hasFailedAndWaits, type Item } from "../core/item.ts";
 
 /** However often an item is replaced, it is ready after this many delays. */
 const maxDelays = 10;
@@ -42,10 +42,17 @@ export class UniqueKeys {
     return key === undefined ? undefined : this.#lists.get(key)?.[0];
   }
 
+  /** The open item of the key that has the newest request. */
+  last(key: string | undefined): Item | undefined {
+    return key === undefined ? undefined : this.#lists.get(key)?.at(-1);
+  }
+
   /** The item whose request an add with this key replaces. */
   replaceable(key: string | undefined): Item | undefined {
-    const last = key === undefined ? undefined : this.#lists.get(key)?.at(-1);
-    return last?.run === 1 && last.state !== "leased" ? last : undefined;
+    const last = this.last(key);
+    return last?.run === 1 && last.state !== "leased" && checkpointBytes(last) === 0
+      ? last
+      : undefined;
   }
 
   /** Notes that the item has begun to wait, or has become ready. */

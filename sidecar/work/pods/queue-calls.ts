@@ -11,6 +11,7 @@
  * has another id, so with `Disk` all pods are asked if the issuer is not among them. Nobody proves
  * that a pod has ended: waits give up after a minute without the issuer.
  */
+import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { ItemOperation } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { type DemandReport, demandReportOf } from "../../reports/demand-report.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
@@ -18,17 +19,21 @@ import { RecentMap } from "../../../runtime/pure/collections/recent-map.ts";
 import { type Refusal, refusal, type Result } from "../../refusals/refusal.ts";
 import type { Demands } from "../host/demands.ts";
 import { itemOfMessage } from "../queue/item-record.ts";
+import { validateBatchCall } from "../queue/item-validation.ts";
+import { contractTagOf } from "../core/contract-cache.ts";
+import { filterMessage, sliceOf } from "../wire/call-messages.ts";
 import { parseTicket } from "../core/ticket.ts";
 import type { HostComponents } from "../host/host-components.ts";
 import { explanationOf, type QueueRequest, refusalOf } from "../wire/queue-messages.ts";
 import type {
-  DeadItemsQuery,
-  DeadItemsResult,
+  Bulk,
+  BulkResult,
   ExplanationView,
   ItemsPage,
   ItemsQuery,
   ItemInfo,
   LiftedHolds,
+  PauseResult,
 } from "../service/work-service.ts";
 import { issuerAway, issuerGone, primaryAway } from "../host/queue-away.ts";
 import type { CallResult, OtherQueue, QueueClient } from "./queue-client.ts";
@@ -87,9 +92,10 @@ export class QueueCalls {
   }
 
   /** A redrive must not be repeated, so a lookup first waits for a primary. */
-  async redrive(ticket: string): Promise<Result<ItemInfo>> {
+  async redrive(ticket: string, restart?: boolean): Promise<Result<ItemInfo>> {
+    const operation = restart === true ? ItemOperation.RESTART : ItemOperation.REDRIVE;
     const found = await this.item(ticket);
-    return found.ok ? this.#attempt(this.#itemCall(ticket, ItemOperation.REDRIVE)) : found;
+    return found.ok ? this.#attempt(this.#itemCall(ticket, operation)) : found;
   }
 
   async waitForItem(ticket: string, waitMs: number, signal?: AbortSignal) {
@@ -114,35 +120,49 @@ export class QueueCalls {
     }
   }
 
-  items(demand: string, query: ItemsQuery): Promise<Result<ItemsPage>> {
+  items(demand: string, { filter, ...page }: ItemsQuery): Promise<Result<ItemsPage>> {
     const { clock } = this.#components;
     return this.#repeat({
       demand,
-      request: { case: "list", value: query },
+      request: { case: "list", value: { ...page, filter: filterMessage(filter) } },
+      waitMs: this.#statementWaitMs(demand),
       read: (response) => pageOf(response, demand, clock.nowMs()),
     });
   }
 
-  /** A repeat could exceed the limit, so a call that only counts first waits for a primary. */
-  async deadItems(
-    demand: string,
-    action: "redrive" | "discard",
-    query: DeadItemsQuery,
-  ): Promise<Result<DeadItemsResult>> {
-    const callOf = (limit: number): Call<DeadItemsResult> => ({
+  /** A repeat could exceed a limit, so a call that does nothing then first waits for a primary. */
+  async bulk(demand: string, bulk: Bulk): Promise<Result<BulkResult>> {
+    const callOf = ({ filter, ...rest }: Bulk): Call<BulkResult> => ({
       demand,
-      request: deadItemsRequest(action, { ...query, limit }),
-      read: (response) =>
-        response?.case === "deadItemsDone"
-          ? {
-              done: response.value.done,
-              left: response.value.left,
-              skipped: response.value.skipped,
-            }
-          : undefined,
+      request: { case: "bulk", value: { ...rest, filter: filterMessage(filter) } },
+      waitMs: this.#statementWaitMs(demand),
+      read: (response) => (response?.case === "slice" ? sliceOf(response.value) : undefined),
     });
-    const counted = await this.#repeat(callOf(0));
-    return counted.ok && query.limit > 0 ? this.#attempt(callOf(query.limit)) : counted;
+    if (bulk.limit === undefined || bulk.action === "count") return this.#repeat(callOf(bulk));
+    const found = await this.#repeat(callOf({ ...bulk, limit: 0 }));
+    return found.ok ? this.#attempt(callOf(bulk)) : found;
+  }
+
+  setPaused(demand: string, isPaused: boolean): Promise<Result<PauseResult>> {
+    return this.#repeat({
+      demand,
+      request: { case: "setPaused", value: isPaused },
+      read: (response) =>
+        response?.case === "hasChanged" ? { hasChanged: response.value } : undefined,
+    });
+  }
+
+  async batch(demand: string, call: BatchCall): Promise<Result<Batch>> {
+    const host = this.#local.hosts.get(demand);
+    if (host === undefined) return this.#local.batch(demand, call);
+    // An invalid page could be too large for the channel.
+    const invalid = validateBatchCall(call, host.options.queue, this.#local.clocks().nowEpochMs);
+    if (invalid !== undefined) return { ok: false, refusal: invalid };
+    return this.#repeat({
+      demand,
+      request: { case: "batch", value: { call, contractTag: contractTagOf(host.contract.work) } },
+      read: (response) => (response?.case === "batch" ? response.value : undefined),
+    });
   }
 
   liftHolds(demand: string, fairnessKey: string | undefined): Promise<Result<LiftedHolds>> {
@@ -168,6 +188,11 @@ export class QueueCalls {
     const shared = { ...described.value.replication, role: replication.role };
     const database = own.database && { ...described.value.database, problem: own.database.problem };
     return { ...described.value, replication: shared, database, isStopping, droppedInSeconds };
+  }
+
+  /** A database may have to scan many rows for a filter. */
+  #statementWaitMs(demand: string): number {
+    return this.#local.hosts.get(demand)?.table === undefined ? 0 : maxWaitMs;
   }
 
   #itemCall(ticket: string, operation: ItemOperation, waitMs = 0): Call<ItemInfo> {
@@ -262,12 +287,4 @@ function pageOf(response: CallResult, demand: string, nowMs: number): ItemsPage 
   if (response?.case !== "page") return undefined;
   const items = response.value.items.flatMap((it) => itemOfMessage(it, demand, nowMs) ?? []);
   return { items, more: response.value.more };
-}
-
-function deadItemsRequest(
-  action: "redrive" | "discard",
-  { tickets = [], state, ...query }: DeadItemsQuery,
-): QueueRequest {
-  const value = { ...query, tickets: [...tickets], discard: action === "discard" };
-  return { case: "deadItems", value: { ...value, delayed: state === "delayed" } };
 }

@@ -1,8 +1,7 @@
+import type { ListItems } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import {
-  type DeadItemsCall,
   type ItemCall,
   ItemOperation,
-  type ListCall,
   type ToQueue,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger } from "../../../runtime/index.ts";
@@ -12,7 +11,7 @@ import type { ChannelId, ChannelHandler, Channels } from "../../peers/channels.t
 import type { DemandHost } from "../host/demand-host.ts";
 import type { Demands } from "../host/demands.ts";
 import { itemMessageOf } from "../queue/item-record.ts";
-import { itemStates } from "../core/item.ts";
+import { readBulk, readQuery, sliceMessage } from "../wire/call-messages.ts";
 import { lostItem, parseTicket } from "../core/ticket.ts";
 import {
   encodeResponse,
@@ -106,15 +105,35 @@ export class QueueResponder implements ChannelHandler {
   }
 
   async #respond(kind: ToQueue["kind"]): Promise<QueueResponse> {
-    // A request type from a newer version. Its sender expects that older pods do not know it.
-    if (kind.case === undefined || kind.case === "describe") return notHere;
-    if (kind.case === "item") return this.#item(kind.value);
-    if (kind.case === "list") return this.#list(kind.value);
-    if (kind.case === "deadItems") return this.#deadItems(kind.value);
-    const result = await this.#demands.liftHolds(this.#demand, kind.value.fairnessKey);
-    return result.ok
-      ? { case: "holdsLifted", value: result.value.lifted }
-      : refusalResponse(result.refusal);
+    const [demands, demand] = [this.#demands, this.#demand];
+    switch (kind.case) {
+      case "item":
+        return this.#item(kind.value);
+      case "list":
+        return this.#list(kind.value);
+      case "bulk": {
+        const bulk = readBulk(kind.value);
+        const result = bulk.ok ? await demands.bulk(demand, bulk.value) : bulk;
+        return responseOf(result, (it) => ({ case: "slice", value: sliceMessage(it) }));
+      }
+      case "setPaused": {
+        const result = await demands.setPaused(demand, kind.value);
+        return responseOf(result, (it) => ({ case: "hasChanged", value: it.hasChanged }));
+      }
+      case "batch": {
+        const { call, contractTag } = kind.value;
+        if (call === undefined) return notHere;
+        const result = await demands.batch(demand, call, contractTag);
+        return responseOf(result, (value) => ({ case: "batch", value }));
+      }
+      case "liftHolds": {
+        const result = await demands.liftHolds(demand, kind.value.fairnessKey);
+        return responseOf(result, (it) => ({ case: "holdsLifted", value: it.lifted }));
+      }
+      default:
+        // A request type from a newer version. Its sender expects that older pods do not know it.
+        return notHere;
+    }
   }
 
   async #item(call: ItemCall): Promise<QueueResponse> {
@@ -124,25 +143,16 @@ export class QueueResponder implements ChannelHandler {
     return this.#execute(call);
   }
 
-  async #list({ limit, after, state: name }: ListCall): Promise<QueueResponse> {
-    const state = itemStates.find((known) => known === name);
-    if (state !== name) return { case: "page", value: {} };
-    const page = await this.#demands.items(this.#demand, { limit, after, state });
+  async #list(list: ListItems): Promise<QueueResponse> {
+    const query = readQuery(list);
+    const page = query.ok ? await this.#demands.items(this.#demand, query.value) : query;
     if (!page.ok) return refusalResponse(page.refusal);
     const nowMs = this.#components.clock.nowMs();
-    const items = page.value.items.map((item) => itemMessageOf(item.ticket, item, nowMs));
+    const items = page.value.items.map((item) => ({
+      ...itemMessageOf(item.ticket, item, nowMs),
+      sequence: item.sequence,
+    }));
     return { case: "page", value: { items, more: page.value.more } };
-  }
-
-  async #deadItems(call: DeadItemsCall): Promise<QueueResponse> {
-    const { discard, limit, tickets, code, olderThanMs } = call;
-    const query = { limit, code, olderThanMs, tickets: tickets.length > 0 ? tickets : undefined };
-    const action = discard ? "discard" : "redrive";
-    const state = call.delayed ? "delayed" : "dead";
-    const result = await this.#demands.deadItems(this.#demand, action, { ...query, state });
-    return result.ok
-      ? { case: "deadItemsDone", value: result.value }
-      : refusalResponse(result.refusal);
   }
 
   async #execute({ ticket, operation, waitMs }: ItemCall): Promise<QueueResponse> {
@@ -158,6 +168,8 @@ export class QueueResponder implements ChannelHandler {
         return this.#itemResponse(await demands.cancel(ticket));
       case ItemOperation.REDRIVE:
         return this.#itemResponse(await demands.redrive(ticket));
+      case ItemOperation.RESTART:
+        return this.#itemResponse(await demands.redrive(ticket, true));
       case ItemOperation.EXPLAIN: {
         const explained = await demands.explain(ticket);
         return explained.ok
@@ -179,12 +191,14 @@ export class QueueResponder implements ChannelHandler {
 function payloadBytesOf(response: QueueResponse): number {
   const listed = response.case === "page" ? (response.value.items ?? []) : [];
   const items = response.case === "item" ? [response.value] : listed;
-  return items.reduce((sum, { details, outcome }) => {
+  return items.reduce((sum, { request, outcome }) => {
     const kind = outcome?.kind;
-    return (
-      sum + (details?.request?.length ?? 0) + (kind?.case === "result" ? kind.value.length : 0)
-    );
+    return sum + (request?.length ?? 0) + (kind?.case === "result" ? kind.value.length : 0);
   }, 0);
+}
+
+function responseOf<T>(result: Result<T>, of: (value: T) => QueueResponse): QueueResponse {
+  return result.ok ? of(result.value) : refusalResponse(result.refusal);
 }
 
 function refusalResponse({ code, detail, retryAfterMs, fieldPath }: Refusal): QueueResponse {

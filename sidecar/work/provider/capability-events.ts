@@ -2,7 +2,11 @@
  * The inputs and effects of a CapabilityPool. The messages are in
  * proto/spillway/work/v1/work.proto.
  */
-import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type {
+  ReleaseCause,
+  ToDemand,
+  ToProvider,
+} from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import type { TermId } from "../../terms/queue-term.ts";
 import type { NotReadyReason } from "../core/not-ready-reason.ts";
@@ -47,9 +51,19 @@ export interface PulledItem {
   readonly holds?: number;
   /** The time of its schedule, or its `runAt`. A whole number. */
   readonly scheduledEpochMs?: number;
+  readonly kind?: string;
+  /** The id of the batch that has added it. */
+  readonly batch?: string;
+  /** The last one that was saved. It is never empty. */
+  readonly checkpoint?: Uint8Array;
+  /** How often a redrive has started the item again. Absent if none has. */
+  readonly generation?: number;
 }
 
-/** A settlement or a heartbeat. The pool retains its bytes, so the caller must not modify them. */
+/**
+ * A settlement, a heartbeat or a new checkpoint. The pool retains its bytes, so the caller must not
+ * modify them.
+ */
 export type Settlement =
   | { readonly kind: "complete"; readonly result: Uint8Array }
   | {
@@ -65,8 +79,11 @@ export type Settlement =
       readonly reason: string;
       /** Delays the item, so that other items are granted first. @default 0 */
       readonly delayMs?: number;
+      readonly cause?: ReleaseCause;
     }
-  | { readonly kind: "heartbeat"; readonly progress?: string };
+  | { readonly kind: "heartbeat"; readonly progress?: string }
+  /** The reply comes when the queue has committed the checkpoint. The lease goes on. */
+  | { readonly kind: "save"; readonly checkpoint: Uint8Array };
 
 /**
  * An input of a CapabilityPool. The caller chooses `call`, which is unique among its open calls.

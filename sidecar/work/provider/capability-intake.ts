@@ -4,6 +4,8 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { type Delivery, RejectSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { validateKind } from "../../../runtime/pure/item-key.ts";
+import { parseBatchId } from "../core/batch-id.ts";
 import { maxEpochMs } from "../core/limits.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
 import type { CapabilityInput, PulledItem } from "./capability-events.ts";
@@ -110,9 +112,9 @@ function park(
   channel.received += 1;
   channel.creditAtMs = nowMs;
   if (rejectIfInvalid(state, channel, delivery)) return true;
-  // The value becomes an HTTP header. An invalid one would make the item undeliverable.
+  // This value and the labels become HTTP headers. An invalid one would make the item undeliverable.
   const traceparent = validTraceparent(delivery.traceparent);
-  const { holds, scheduledEpochMs = NaN } = delivery;
+  const { holds, kind, batch, checkpoint, generation, scheduledEpochMs = NaN } = delivery;
   const isDate = scheduledEpochMs >= 0 && scheduledEpochMs <= maxEpochMs;
   const item: PulledItem = {
     ticket: delivery.ticket,
@@ -123,6 +125,10 @@ function park(
     ...(delivery.deadlineMs !== undefined && { deadlineMs: delivery.deadlineMs }),
     ...(traceparent !== undefined && { traceparent }),
     ...(holds !== undefined && { holds }),
+    ...(kind !== undefined && validateKind(kind) === undefined && { kind }),
+    ...(batch !== undefined && parseBatchId(batch) !== undefined && { batch }),
+    ...(checkpoint !== undefined && { checkpoint }),
+    ...(generation !== undefined && { generation }),
     ...(isDate && { scheduledEpochMs: Math.round(scheduledEpochMs) }),
   };
   const { term, leaseDurationMs } = channel.target;

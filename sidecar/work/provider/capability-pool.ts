@@ -29,7 +29,7 @@ import {
 } from "./capability-channels.ts";
 import type { CapabilityOptions } from "./capability-options.ts";
 import { CapabilityState } from "./capability-state.ts";
-import { settle, handleSettled, handleLeaseAction } from "./capability-settlements.ts";
+import { settle, handleSaved, handleSettled, handleLeaseAction } from "./capability-settlements.ts";
 import { capabilitySnapshot } from "./capability-views.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
@@ -254,6 +254,9 @@ export class CapabilityPool {
         return;
       case "settled":
         handleSettled(state, channel, kind.value, nowMs);
+        return;
+      case "saved":
+        handleSaved(state, channel, kind.value);
         return;
       case "cancel": {
         const { lease, reason } = kind.value;

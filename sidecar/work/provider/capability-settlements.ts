@@ -1,9 +1,10 @@
 /**
- * The provider's handling of heartbeats and of the four settlements: complete, fail, reject and
- * release. A settlement is retained until the demand has confirmed it.
+ * The provider's handling of heartbeats, checkpoints and the four settlements: complete, fail,
+ * reject and release. A checkpoint or a settlement is retained until the demand has confirmed it.
  */
 import type {
   ApplicationError,
+  Saved,
   Settled,
   ToDemand,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
@@ -17,7 +18,7 @@ import { shortenStack } from "../../../runtime/pure/stack-trace.ts";
 import { type ApplicationErrorInfo, type ItemState, itemStates } from "../core/item.ts";
 import { staleRefusal } from "./lapsed-lease.ts";
 import { renewMessage } from "./lease-renewal.ts";
-import { maxDurationMs } from "../core/limits.ts";
+import { maxCheckpointBytes, maxDurationMs } from "../core/limits.ts";
 import { toDemand } from "../core/messages.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import { leaseRefusal } from "../core/ticket.ts";
@@ -25,8 +26,17 @@ import { leaseRefusal } from "../core/ticket.ts";
 /** The maximum number of calls that wait for the confirmation of one settlement. */
 const maxCalls = 16;
 
+const tooManyCalls: WorkRefusal = {
+  code: "TOO_MANY_WAITERS",
+  detail: `${String(maxCalls)} calls are already waiting for this answer.`,
+  bound: maxCalls,
+};
+
 type Heartbeat = Extract<Settlement, { readonly kind: "heartbeat" }>;
-type FinalSettlement = Exclude<Settlement, Heartbeat>;
+type FinalSettlement = Exclude<Settlement, { readonly kind: "heartbeat" | "save" }>;
+
+/** How long an item should rest after the queue had no memory for its checkpoint. */
+const fullRetryMs = 5_000;
 
 /** Handles a settlement or a heartbeat from the application. */
 export function handleLeaseAction(
@@ -48,6 +58,12 @@ export function handleLeaseAction(
   }
   if (action.kind === "heartbeat") {
     handleHeartbeat(state, lease, { heartbeat: action, call }, nowMs);
+    return;
+  }
+  if (action.kind === "save") {
+    const refusal = lease.phase === "running" ? saveRefusal(lease, action) : staleRefusal(lease);
+    if (refusal === undefined) save(state, lease, action.checkpoint, call);
+    else refuse(state, call, refusal);
     return;
   }
   const tooLarge = resultTooLarge(state, action);
@@ -82,10 +98,51 @@ export function settle(
   nowMs: number,
 ): void {
   const message = settlementMessage(lease, request.settlement);
+  if (lease.save !== undefined) state.endSave(lease, { kind: "refused", refusal: settledFirst });
   lease.settlement = { name: request.settlement.kind, message, calls: request.calls };
   state.leases.setPhase(lease, "settling");
   state.leases.schedule(lease, nowMs + state.options.settlementTimeoutMs);
   state.trySend(lease.target, message);
+}
+
+const settledFirst: WorkRefusal = {
+  code: "STALE_LEASE",
+  detail: "The attempt has ended before the queue had confirmed the checkpoint.",
+};
+
+function saveRefusal(
+  lease: HeldLease,
+  { checkpoint: { length: value } }: { readonly checkpoint: Uint8Array },
+): WorkRefusal | undefined {
+  if ((lease.save?.calls.length ?? 0) >= maxCalls) return tooManyCalls;
+  if (value > 0 && value <= maxCheckpointBytes) return undefined;
+  const detail =
+    `The checkpoint has ${String(value)} bytes, but it must have 1 to ` +
+    `${String(maxCheckpointBytes)}. Store large data elsewhere, and save a reference to it.`;
+  const code = value === 0 ? "INVALID_ARGUMENT" : "PAYLOAD_TOO_LARGE";
+  return { code, detail, bound: maxCheckpointBytes, value };
+}
+
+/** A later Save replaces one that is not confirmed, whose calls then get its response. */
+function save(state: CapabilityState, lease: HeldLease, checkpoint: Uint8Array, call: number) {
+  const { number: before = 0, calls = [] } = lease.save ?? {};
+  const number = before + 1;
+  const value = { $typeName: "spillway.work.v1.Save", lease: lease.wire, number } as const;
+  const message = toDemand({ case: "save", value: { ...value, checkpoint } });
+  lease.save = { number, message, calls: [...calls, call] };
+  state.trySend(lease.target, message);
+}
+
+export function handleSaved(state: CapabilityState, channel: PoolChannel, saved: Saved): void {
+  const { lease: wire, number, refusalCode, detail } = saved;
+  const lease = wire && channel.target.leases.get(leaseKey(wire));
+  if (lease?.save?.number !== number || lease.wire.delivery !== wire?.delivery) return;
+  const refusal: WorkRefusal =
+    refusalCode === "PAYLOAD_TOO_LARGE"
+      ? { code: refusalCode, detail }
+      : { code: "QUEUE_FULL", detail, retryAfterMs: fullRetryMs };
+  const confirmed = { kind: "settled", state: "leased", cancelled: false } as const;
+  state.endSave(lease, refusalCode === undefined ? confirmed : { kind: "refused", refusal });
 }
 
 /** Handles Settled, which responds to settlements or reports that leases are lost. */
@@ -185,8 +242,7 @@ function joinSettlement(
   if (lease.settlement?.name !== settlement.kind) {
     refuse(state, call, staleRefusal(lease));
   } else if (lease.settlement.calls.length >= maxCalls) {
-    const detail = `${String(maxCalls)} calls are already waiting for this answer.`;
-    refuse(state, call, { code: "TOO_MANY_WAITERS", detail, bound: maxCalls });
+    refuse(state, call, tooManyCalls);
   } else {
     lease.settlement.calls.push(call);
   }
@@ -250,12 +306,12 @@ function settlementMessage(lease: HeldLease, settlement: FinalSettlement): ToDem
     }
     case "release": {
       const reason = settlement.reason.slice(0, 4_096);
-      const { delayMs } = settlement;
+      const { delayMs, cause } = settlement;
       const value = { $typeName: "spillway.work.v1.Release", lease: wire, reason } as const;
-      return toDemand({
-        case: "release",
-        value: delayMs === undefined ? value : { ...value, delayMs: Math.round(delayMs) },
-      });
+      const delay = delayMs !== undefined && {
+        delayMs: Math.min(Math.round(delayMs), maxDurationMs),
+      };
+      return toDemand({ case: "release", value: { ...value, ...delay, ...(cause && { cause }) } });
     }
     default:
       return assertNever(settlement);

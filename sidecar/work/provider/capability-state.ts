@@ -188,11 +188,19 @@ export class CapabilityState {
     this.leases.setPhase(lease, "ended");
     lease.endReason = end.reason;
     lease.endDetail = end.detail;
+    this.endSave(lease, { kind: "refused", refusal: staleRefusal(lease) });
     if (end.reason === "LEASE_LOST" && wasTooSlow(lease, this.options.settlementTimeoutMs, nowMs)) {
       this.lapses = countLapse(this.lapses, lease.target.leaseDurationMs, nowMs);
     }
     this.leases.schedule(lease, nowMs + lease.target.leaseDurationMs);
     this.emit({ type: "leaseEnded", lease: lease.token, ...end });
+  }
+
+  /** Responds to the calls that wait for the lease's latest Save, if any do. */
+  endSave(lease: HeldLease, reply: CapabilityReply): void {
+    if (lease.save === undefined) return;
+    for (const call of lease.save.calls) this.reply(call, reply);
+    lease.save = { number: lease.save.number, calls: [] };
   }
 
   /**

@@ -10,7 +10,7 @@ import type { WorkRefusal } from "../core/refusal.ts";
 
 /** A settlement that the demand has not confirmed yet. */
 export interface PendingSettlement {
-  readonly name: Exclude<Settlement["kind"], "heartbeat">;
+  readonly name: Exclude<Settlement["kind"], "heartbeat" | "save">;
   readonly message: ToDemand;
   /** The calls that wait for the confirmation. Empty if the sidecar itself settled the lease. */
   readonly calls: number[];
@@ -43,6 +43,12 @@ export interface HeldLease {
   /** A replicated queue has acknowledged a renewal of it. */
   wasRenewed?: true;
   settlement: PendingSettlement | undefined;
+  /** Its latest Save. It has a message and calls until the demand has responded. */
+  save?: {
+    readonly number: number;
+    readonly message?: ToDemand;
+    readonly calls: readonly number[];
+  };
   endReason: LeaseEndReason | undefined;
   /** A description of why the lease ended. Empty before that. */
   endDetail: string;

@@ -81,11 +81,12 @@ export function renewMessage(
   });
 }
 
-/** Resends Started and settlements, which a reconnect may have lost. Both are idempotent. */
+/** Resends Started, Save and settlements, which a reconnect may have lost. All are idempotent. */
 export function resendPending(state: CapabilityState, channel: PoolChannel, nowMs: number): void {
   for (const lease of channel.target.leases.values()) {
     if (lease.phase === "running") {
       state.sendStarted(lease);
+      if (lease.save?.message !== undefined) state.send(channel, lease.save.message);
       if (lease.autoRenewed && channel.target.term === undefined) {
         lease.untilMs = nowMs + channel.target.leaseDurationMs;
         state.leases.schedule(lease, lease.untilMs);

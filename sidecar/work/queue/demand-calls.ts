@@ -1,8 +1,11 @@
+import type { Add } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { fitsShare, handleBatch } from "./batch-calls.ts";
 import { WaitingAdds, type WaitingAdd } from "./waiting-adds.ts";
 import type {
   AddOptions,
   AddOrigin,
-  DeadSelection,
+  Bulk,
+  BulkSlice,
   DemandInput,
   DemandReply,
 } from "./demand-events.ts";
@@ -15,21 +18,51 @@ import {
   limitRefusal,
   memoryRefusal,
 } from "./queue-full.ts";
-import { defaultPriority, validateItem, validateTimes } from "./item-validation.ts";
-import { EndedItem, hasFailedAndWaits, type KnownItem, Item, type ItemInit } from "../core/item.ts";
-import { failureOf } from "../items/item-attempts.ts";
+import { candidatesOf, matchesFilter, maxScannedItems } from "./item-search.ts";
+import { defaultPriority, optionsOfAdd, validateItem, validateTimes } from "./item-validation.ts";
+import {
+  EndedItem,
+  hasFailedAndWaits,
+  type KnownItem,
+  Item,
+  type ItemInit,
+  type ItemState,
+  waitsForRetry,
+} from "../core/item.ts";
 import { ticketOf } from "../items/item-snapshot.ts";
-import { hasCode } from "../items/message-groups.ts";
+import { noItems } from "../items/kinds.ts";
 import type { Growth } from "../core/memory-charge.ts";
 import type { AddId } from "../items/receipts.ts";
-import { removedDemand, type WorkRefusal } from "../core/refusal.ts";
+import { invalidCursor, removedDemand, type WorkRefusal } from "../core/refusal.ts";
 import type { ScheduledQueue } from "../items/schedules.ts";
 import { droppedOutcome } from "../core/ticket.ts";
 import { debounceAfter, latestStartMs } from "../items/unique-keys.ts";
 
 type Call<T extends DemandInput["type"]> = Extract<DemandInput, { readonly type: T }>;
 
-/** Handles the producer's calls to a queue: add, cancel and redrive. */
+/** With `partFull`, the fairness key or the batch of an item has no room, but others may. */
+type ChangeResult = "changed" | "ignored" | "skipped" | "partFull" | "queueFull";
+
+type Slice = { -readonly [Name in keyof BulkSlice]: BulkSlice[Name] } & {
+  readonly counts: Record<ItemState, number>;
+};
+
+/** A slice of a bulk call changes at most this many items, because the queue stands still. */
+export const maxChangedItems = 1_000;
+
+const pausedByManifest: WorkRefusal = {
+  code: "INVALID_ARGUMENT",
+  detail:
+    "The manifest has paused the Demand, and no call can lift that. Set spec.paused to false.",
+};
+
+const batchFull: WorkRefusal = {
+  code: "QUEUE_FULL",
+  detail: "The item is of a batch, and batches have their share of the queue. Try again later.",
+  retryAfterMs: fullRetryMs,
+};
+
+/** Handles the calls of producers to a queue. */
 export class DemandCalls {
   readonly #state: DemandState;
   readonly #waiting = new WaitingAdds();
@@ -71,7 +104,7 @@ export class DemandCalls {
       ticket,
       receivedAtMs: nowMs,
     };
-    if (this.#replyToDuplicate(add, nowMs) || this.#refuseIfKeyFull(add)) return;
+    if (this.#replyWithoutItem(add, nowMs)) return;
     if (this.#waiting.size === 0 && this.#canAdd(add)) {
       this.#accept(add, nowMs);
     } else if (queue.overflow === "refuse" || !this.#waiting.enqueue(add, queue)) {
@@ -89,7 +122,7 @@ export class DemandCalls {
     for (;;) {
       const add = this.#waiting.first();
       if (add === undefined) return;
-      if (this.#replyToDuplicate(add, nowMs) || this.#refuseIfKeyFull(add)) {
+      if (this.#replyWithoutItem(add, nowMs)) {
         this.#waiting.remove(add);
         continue;
       }
@@ -116,9 +149,10 @@ export class DemandCalls {
         this.#supersede(item, "the next time of its schedule", nowMs);
         return true;
       },
-      add: ({ request }, runAtEpochMs) => {
+      add: ({ request, kind }, runAtEpochMs) => {
         const ticket = components.scheduledTicket?.();
-        return this.#accept({ ...add, ticket, request, options: { runAtEpochMs } }, nowMs).ticket;
+        const options = { runAtEpochMs, kind };
+        return this.#accept({ ...add, ticket, request, options }, nowMs).ticket;
       },
     };
     schedules.run(queue, nowMs);
@@ -148,15 +182,7 @@ export class DemandCalls {
       this.#refuse(input.call, droppedOutcome());
       return;
     }
-    if (item instanceof Item && item.outcome === undefined) {
-      const lease = item.state === "leased" ? item.lease : undefined;
-      const system = { code: "CANCELLED", message: "the producer cancelled the item" } as const;
-      this.#state.settler.withdraw(item, "cancelled", system, nowMs);
-      if (lease !== undefined) {
-        this.#state.notifyCancelled(item, system.message);
-        this.#state.channels.release(lease.provider);
-      }
-    }
+    if (item instanceof Item && item.outcome === undefined) this.#cancel(item, nowMs);
     if (item.state === "cancelled") {
       this.#reply(input.call, { kind: "cancelled", sequence, state: item.state });
     } else {
@@ -172,18 +198,21 @@ export class DemandCalls {
     const refusal = this.#closedRefusal() ?? ofKeys;
     if (item === undefined) {
       this.#refuse(call, droppedOutcome());
-    } else if (item.state === "delayed") {
+    } else if (item.state === "delayed" && input.restart !== true) {
       this.#wake(item, nowMs);
       this.#reply(call, { kind: "woken" });
     } else if (item instanceof EndedItem || item.state !== "dead") {
-      const detail = `The item is ${item.state}. Only a dead or delayed item can be redriven.`;
+      const only = input.restart
+        ? "dead item can be restarted"
+        : "dead or delayed item can be redriven";
+      const detail = `The item is ${item.state}. Only a ${only}.`;
       this.#refuse(call, { code: "INVALID_ARGUMENT", detail, value: item.state });
     } else if (refusal !== undefined) {
       this.#refuse(call, refusal);
     } else if (!this.#hasCapacity(item.request.length)) {
       this.#refuseFull(call, limitRefusal(this.#state), nowMs);
     } else {
-      this.#state.store.redrive(item, nowMs);
+      this.#state.store.redrive(item, nowMs, input.restart);
       this.#reply(call, { kind: "redriven", sequence, state: item.state });
     }
   }
@@ -193,33 +222,90 @@ export class DemandCalls {
     this.#reply(call, { kind: "holdsLifted", count });
   }
 
-  /** Redrives nothing while adds wait for capacity, because they came first. */
-  deadItems({ call, action, selection }: Call<"deadItems">, nowMs: number): void {
+  setPaused({ call, isPaused }: Call<"setPaused">): void {
+    const { options, pauses } = this.#state;
+    if (!isPaused && options.paused) this.#refuse(call, pausedByManifest);
+    else this.#reply(call, { kind: "pauseSet", hasChanged: pauses.set("call", isPaused) });
+  }
+
+  batch(input: Call<"batch">, nowMs: number): void {
+    const { call, contractTag } = input;
+    const accept = (add: Add, batch: string): void => {
+      const options = this.#withDelay(optionsOfAdd(add));
+      const { request } = add;
+      this.#accept({ calls: [], request, options, contractTag, receivedAtMs: nowMs }, nowMs, batch);
+    };
+    const refusal = this.#closedRefusal() ?? input.refusal;
+    const result = handleBatch(this.#state, { ...input, refusal }, accept, nowMs);
+    // A page that finds no room is a part of normal work, so it counts as no refusal.
+    if (result.ok) this.#reply(call, { kind: "batch", batch: result.value });
+    else this.#reply(call, { kind: "refused", refusal: result.refusal });
+  }
+
+  /** The cursor is the last sequence that was looked at, and the last that existed at the start. */
+  bulk({ call, bulk }: Call<"bulk">, nowMs: number): void {
+    const { store, tickets } = this.#state;
+    const { action, filter, limit = Infinity, cursor = `0.${String(tickets.last)}` } = bulk;
+    const [after, through] = parseBulkCursor(cursor) ?? [];
+    const needsRoom = action === "redrive" && filter.state !== "delayed";
+    const closed = needsRoom ? this.#closedRefusal() : undefined;
+    if (after === undefined || through === undefined || closed !== undefined) {
+      this.#refuse(call, closed ?? invalidCursor);
+      return;
+    }
+    const sealed = batchToSeal(bulk);
+    if (sealed !== undefined) store.batches.cancel(sealed, nowMs);
+    const slice: Slice = { counts: noItems(), skipped: 0, isFull: false };
+    let [scanned, changed, last] = [0, 0, after];
+    for (const item of candidatesOf(store, filter, after)) {
+      if (item.sequence > through) break;
+      const mostChanged = action === "count" ? limit : Math.min(limit, maxChangedItems);
+      if (scanned === maxScannedItems || changed >= mostChanged) {
+        slice.next = `${String(last)}.${String(through)}`;
+        break;
+      }
+      [scanned, last] = [scanned + 1, item.sequence];
+      const { state } = item;
+      const result = matchesFilter(item, filter, nowMs)
+        ? this.#change(item, bulk, nowMs)
+        : "ignored";
+      if (result === "changed")
+        [changed, slice.counts[state]] = [changed + 1, slice.counts[state] + 1];
+      else if (result === "skipped") slice.skipped += 1;
+      else if (result !== "ignored") slice.isFull = true;
+      if (result === "queueFull") break;
+    }
+    this.#reply(call, { kind: "slice", slice });
+  }
+
+  #change(item: KnownItem, { action, filter, restart }: Bulk, nowMs: number): ChangeResult {
     const { store } = this.#state;
-    if (action === "redrive" && selection.state === "delayed") {
-      this.#runRetries(call, selection, nowMs);
-      return;
-    }
-    const closed = this.#closedRefusal();
-    if (action === "redrive" && closed !== undefined) {
-      this.#refuse(call, closed);
-      return;
-    }
-    const dead = store.deadBefore(nowMs - (selection.olderThanMs ?? 0)).filter(matches(selection));
-    const found = dead.filter((it) => action === "discard" || !store.ready.uniqueKeys.hasNewer(it));
-    const sequences: number[] = [];
-    for (const item of found) {
-      if (sequences.length >= selection.limit) break;
-      if (action === "discard") store.discard(item);
-      else if (this.#redriveRefusal(item) !== undefined) continue;
-      else if (this.#waiting.size === 0 && this.#hasCapacity(item.request.length)) {
-        store.redrive(item, nowMs);
-      } else break;
-      sequences.push(item.sequence);
-    }
-    const [left, skipped] = [found.length - sequences.length, dead.length - found.length];
-    const counts = skipped === 0 ? { left } : { left, skipped };
-    this.#reply(call, { kind: "deadItems", action, sequences, ...counts });
+    if (action === "count") return "changed";
+    if (item instanceof EndedItem) return "ignored";
+    if (action === "cancel") {
+      if (item.outcome !== undefined) return "ignored";
+      this.#cancel(item, nowMs);
+    } else if (filter.state === "delayed") {
+      // These items are open, so they need no capacity, and a draining queue takes them too.
+      if (!waitsForRetry(item)) return "ignored";
+      this.#wake(item, nowMs);
+    } else if (item.state !== "dead") return "ignored";
+    else if (action === "discard") store.discard(item);
+    else if (store.ready.uniqueKeys.hasNewer(item)) return "skipped";
+    else if (this.#redriveRefusal(item) !== undefined) return "partFull";
+    // Adds that wait for capacity came first.
+    else if (this.#waiting.size > 0 || !this.#hasCapacity(item.request.length)) return "queueFull";
+    else store.redrive(item, nowMs, restart);
+    return "changed";
+  }
+
+  #cancel(item: Item, nowMs: number): void {
+    const lease = item.state === "leased" ? item.lease : undefined;
+    const system = { code: "CANCELLED", message: "the producer cancelled the item" } as const;
+    this.#state.settler.withdraw(item, "cancelled", system, nowMs);
+    if (lease === undefined) return;
+    this.#state.notifyCancelled(item, system.message);
+    this.#state.channels.release(lease.provider);
   }
 
   /** Adds the delay that `runAt` means now. */
@@ -232,16 +318,6 @@ export class DemandCalls {
   #supersede(item: Item, by: string, nowMs: number): void {
     const message = `the item waited for a retry, and ${by} has taken its place`;
     this.#state.settler.withdraw(item, "cancelled", { code: "SUPERSEDED", message }, nowMs);
-  }
-
-  /** These items are open, so they need no capacity, and a draining queue takes them too. */
-  #runRetries(call: number, selection: DeadSelection, nowMs: number): void {
-    const failed = this.#state.store.retries.failedBy(nowMs - (selection.olderThanMs ?? 0));
-    const found = failed.filter(matches(selection));
-    const woken = found.slice(0, selection.limit);
-    for (const item of woken) this.#wake(item, nowMs);
-    const [sequences, left] = [woken.map((it) => it.sequence), found.length - woken.length];
-    this.#reply(call, { kind: "deadItems", action: "redrive", sequences, left });
   }
 
   /** The item continues its run. Its record still has the delay, and so must be written again. */
@@ -262,10 +338,13 @@ export class DemandCalls {
     return { kind: "added", ticket, sequence, state, created: false };
   }
 
-  /** Why the keys of a dead item forbid its redrive, if they do. */
+  /** Why the keys or the batch of a dead item forbid its redrive, if they do. */
   #redriveRefusal(item: Item): WorkRefusal | undefined {
     const { uniqueKeys } = this.#state.store.ready;
-    if (!uniqueKeys.hasNewer(item)) return keyFullRefusal(this.#state, item.fairnessKey);
+    const { batch, request, fairnessKey } = item;
+    const growth = { items: 1, bytes: request.length, byKey: new Map([[fairnessKey, 1]]) };
+    if (batch !== undefined && !fitsShare(this.#state, batch, growth)) return batchFull;
+    if (!uniqueKeys.hasNewer(item)) return keyFullRefusal(this.#state, fairnessKey);
     const open = item.isSuperseded ? undefined : uniqueKeys.first(item.uniqueKey);
     const detail =
       open === undefined
@@ -282,13 +361,19 @@ export class DemandCalls {
 
   #replace(item: Item, add: WaitingAdd, lifetimeMs: number, nowMs: number): void {
     const { request, contractTag, receivedAtMs, options } = add;
-    const { traceparent = "", delayMs = 0, origin, idempotencyKey: key } = options;
+    const { traceparent = "", delayMs = 0, kind, maxAttempts } = options;
     const deadlineAtMs = receivedAtMs + lifetimeMs;
     const debounce = debounceOf(add, item.acquired === 0 ? item : undefined);
     const times = { deadlineAtMs, lifetimeMs, debounce, scheduledEpochMs: options.runAtEpochMs };
-    const replacement = { request, contractTag, traceparent, ...times };
+    const replacement = { request, contractTag, traceparent, kind, maxAttempts, ...times };
     const readyAtMs = Math.min(receivedAtMs + delayMs, latestStartMs(debounce));
     this.#state.store.replace(item, replacement, readyAtMs, nowMs);
+    this.#replyWithExisting(add, item, nowMs);
+  }
+
+  /** Gives an add the ticket of the item that has its unique key. */
+  #replyWithExisting(add: WaitingAdd, item: Item, nowMs: number): void {
+    const { origin, idempotencyKey: key } = add.options;
     // Without its key or a receipt, a repeat of this add could overwrite a later request.
     if (key !== undefined) {
       const keyed = { key, digest: this.#digestOf(add), ticket: item.ticket, addedAtMs: nowMs };
@@ -298,7 +383,7 @@ export class DemandCalls {
     this.#replyAdded(add, item, false);
   }
 
-  #accept(add: WaitingAdd, nowMs: number): Item {
+  #accept(add: WaitingAdd, nowMs: number, batch?: string): Item {
     const { options } = add;
     const { deadlineMs: defaultDeadlineMs = Infinity } = this.#state.options.queue;
     const { delayMs = 0, deadlineMs = delayMs + defaultDeadlineMs } = options;
@@ -319,6 +404,9 @@ export class DemandCalls {
       orderingKey: options.orderingKey,
       fairnessKey: options.fairnessKey,
       uniqueKey: options.uniqueKey,
+      kind: options.kind,
+      batch,
+      maxAttempts: options.maxAttempts,
       scheduledEpochMs: options.runAtEpochMs,
       debounce: debounceOf(add, undefined),
       idempotencyKey: options.idempotencyKey,
@@ -348,6 +436,15 @@ export class DemandCalls {
     if (ticket === undefined) return origin.isRepeat && this.#waiting.attachRepeat(call, origin);
     this.#reply(call, this.#knownReply(ticket));
     return true;
+  }
+
+  /** @returns true if the add needs no room, because it has got an existing item or a refusal. */
+  #replyWithoutItem(add: WaitingAdd, nowMs: number): boolean {
+    if (this.#replyToDuplicate(add, nowMs)) return true;
+    const { keepExisting, uniqueKey } = add.options;
+    const kept = keepExisting ? this.#state.store.ready.uniqueKeys.last(uniqueKey) : undefined;
+    if (kept !== undefined) this.#replyWithExisting(add, kept, nowMs);
+    return kept !== undefined || this.#refuseIfKeyFull(add);
   }
 
   /**
@@ -477,8 +574,15 @@ function debounceOf({ options, receivedAtMs }: WaitingAdd, replaced: Item | unde
   return debounceAfter(replaced?.debounce, options.delayMs ?? 0, receivedAtMs);
 }
 
-function matches({ sequences, code }: DeadSelection): (item: Item) => boolean {
-  return (item) =>
-    (sequences === undefined || sequences.has(item.sequence)) &&
-    (code === undefined || hasCode(failureOf(item), code));
+/** The batch that a bulk call cancels as a whole, if it does. */
+export function batchToSeal({ action, filter, limit, cursor }: Bulk): string | undefined {
+  const isWhole = Object.values(filter).filter((it) => it !== undefined).length === 1;
+  const isFirst = cursor === undefined && limit === undefined;
+  return action === "cancel" && isWhole && isFirst ? filter.batch : undefined;
+}
+
+/** @returns the two numbers of a cursor, or undefined if it is none. */
+export function parseBulkCursor(cursor: string): [after: number, through: number] | undefined {
+  const found = /^(\d{1,15})\.(\d{1,15})$/.exec(cursor);
+  return found === null ? undefined : [Number(found[1]), Number(found[2])];
 }

@@ -1,8 +1,10 @@
 /**
  * The inputs and effects of a DemandQueue. The messages are in proto/spillway/work/v1/work.proto.
  */
+import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
+import type { ItemCounts } from "../../reports/demand-report.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
 import type { ItemInfo, ItemState, SystemCode } from "../core/item.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
@@ -47,10 +49,16 @@ export interface AddOptions {
   readonly fairnessKey?: string;
   /**
    * If an item with this key waits, also for a retry, the add gets its ticket, and replaces its
-   * request, delay, deadline and trace context. Its priority and other keys stay. 1 … 256
-   * characters.
+   * request, kind, `maxAttempts`, delay, deadline and trace context. Its priority and other keys
+   * stay. 1 … 256 characters.
    */
   readonly uniqueKey?: string;
+  /** With a unique key: if an item has it and waits or runs, the add only gets its ticket. */
+  readonly keepExisting?: boolean;
+  /** A label for workers and filters. 1 … 64 letters, digits and `_-.:/`. */
+  readonly kind?: string;
+  /** Instead of the Demand's `retry.maxAttempts`. 1 … 100. */
+  readonly maxAttempts?: number;
   /** W3C trace context, at most 256 characters. */
   readonly traceparent?: string;
   /** The name of the producer, which outcomes carry. At most 256 characters. */
@@ -61,17 +69,38 @@ export interface AddOptions {
   readonly withoutOutcome?: boolean;
 }
 
-/** Selects the dead items of a queue that match all given conditions. */
-export interface DeadSelection {
-  /** `delayed` makes a redrive select the items that wait for a retry instead. */
-  readonly state?: "dead" | "delayed";
-  readonly sequences?: ReadonlySet<number>;
-  /** The code of the outcome: the application's own, or `ATTEMPTS_EXHAUSTED`. */
-  readonly code?: string;
-  /** The minimum time since the item died, or its last attempt failed. */
-  readonly olderThanMs?: number;
-  /** The maximum number of items. Those that died first are selected. */
-  readonly limit: number;
+/** Selects the items that match all given fields. work.proto of spillway.app.v1 describes them. */
+export interface ItemFilter {
+  readonly state?: ItemState | undefined;
+  readonly kind?: string | undefined;
+  readonly batch?: string | undefined;
+  readonly fairnessKey?: string | undefined;
+  readonly code?: string | undefined;
+  readonly olderThanMs?: number | undefined;
+  readonly tickets?: readonly string[] | undefined;
+}
+
+export const bulkActions = ["count", "cancel", "redrive", "discard"] as const;
+
+/** Counts or changes one slice of the items that match a filter. See `Bulk` in that file. */
+export interface Bulk {
+  readonly action: (typeof bulkActions)[number];
+  readonly filter: ItemFilter;
+  readonly all?: boolean | undefined;
+  readonly limit?: number | undefined;
+  readonly cursor?: string | undefined;
+  readonly restart?: boolean | undefined;
+}
+
+export interface BulkSlice {
+  /** The items that were counted or changed, by the state that they had. */
+  readonly counts: ItemCounts;
+  /** Dead items that a newer request of their unique key keeps dead. */
+  readonly skipped: number;
+  /** Dead items were not redriven for lack of room. */
+  readonly isFull: boolean;
+  /** The cursor of the next slice, if one follows. */
+  readonly next?: string | undefined;
 }
 
 /** An input of a DemandQueue. The caller chooses `call`, which is unique among its open calls. */
@@ -102,18 +131,28 @@ export type DemandInput =
   | { readonly type: "cancel"; readonly call: number; readonly sequence: number }
   /**
    * Starts run n + 1 of a dead item, or ends the delay of a delayed one. The reply is `redriven`,
-   * `woken` or `refused`.
-   */
-  | { readonly type: "redrive"; readonly call: number; readonly sequence: number }
-  /**
-   * Redrives as many dead items as fit in the queue, or discards them. The reply is `deadItems` or
-   * `refused`.
+   * `woken` or `refused`. With `restart`, a dead item loses its checkpoint.
    */
   | {
-      readonly type: "deadItems";
+      readonly type: "redrive";
       readonly call: number;
-      readonly action: "redrive" | "discard";
-      readonly selection: DeadSelection;
+      readonly sequence: number;
+      readonly restart?: boolean | undefined;
+    }
+  /** The caller has used `validateBulk`. The reply is `slice` or `refused`. */
+  | { readonly type: "bulk"; readonly call: number; readonly bulk: Bulk }
+  /** Sets or lifts the pause of a call. The reply is `pauseSet` or `refused`. */
+  | { readonly type: "setPaused"; readonly call: number; readonly isPaused: boolean }
+  /**
+   * Reads or extends a batch. The reply is `batch` or `refused`. The queue retains the requests of
+   * the page. `contractTag` and `refusal` are as in `add`.
+   */
+  | {
+      readonly type: "batch";
+      readonly call: number;
+      readonly batch: BatchCall;
+      readonly contractTag: number;
+      readonly refusal?: WorkRefusal | undefined;
     }
   /** Ends the hold of a fairness key, or of all. The reply is `holdsLifted`. */
   | { readonly type: "liftHolds"; readonly call: number; readonly fairnessKey: string | undefined }
@@ -178,16 +217,9 @@ export type DemandReply =
   | { readonly kind: "redriven"; readonly sequence: number; readonly state: ItemState }
   | { readonly kind: "woken" }
   | { readonly kind: "holdsLifted"; readonly count: number }
-  | {
-      readonly kind: "deadItems";
-      readonly action: "redrive" | "discard";
-      /** The items that were redriven or discarded. */
-      readonly sequences: readonly number[];
-      /** How many other matching items are still dead. */
-      readonly left: number;
-      /** How many a newer request of their unique key keeps dead, if any. They are not `left`. */
-      readonly skipped?: number;
-    }
+  | { readonly kind: "slice"; readonly slice: BulkSlice }
+  | { readonly kind: "pauseSet"; readonly hasChanged: boolean }
+  | { readonly kind: "batch"; readonly batch: Batch }
   | { readonly kind: "refused"; readonly refusal: WorkRefusal };
 
 /** An effect of a DemandQueue. The host must execute effects in the order given. */

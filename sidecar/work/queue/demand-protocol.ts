@@ -9,6 +9,7 @@ import type {
   Fail,
   Lease,
   Renew,
+  Save,
   Started,
   ToDemand,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
@@ -29,7 +30,9 @@ import {
 } from "../core/item.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import { maxLeasesPerMessage, toProvider } from "../core/messages.ts";
-import { maxDurationMs } from "../core/limits.ts";
+import { largestPayloadBytes, maxCheckpointBytes, maxDurationMs } from "../core/limits.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
+import { fitsReserve } from "./queue-full.ts";
 import { progressOf } from "../core/progress.ts";
 
 /** The channel that a message arrived on, and when. */
@@ -85,13 +88,16 @@ export function handleMessage(
         end: "release",
         apply: (item, lease) => {
           const delayMs = Math.min(kind.value.delayMs ?? 0, maxDurationMs);
-          state.settler.release(item, lease, { nowMs, delayMs });
+          state.settler.release(item, lease, { nowMs, delayMs, cause: kind.value.cause });
           return SettledStatus.ACCEPTED;
         },
       });
       return;
     case "renew":
       handleRenew(state, from, kind.value);
+      return;
+    case "save":
+      handleSave(state, from, kind.value);
       return;
     case "notReady":
       // A provider that is not ready gets items all the same if it gives credit.
@@ -178,6 +184,61 @@ function handleRenew(state: DemandState, from: Arrival, renew: Renew): void {
   if (sentAtMs === undefined) return;
   const value = { $typeName: "spillway.work.v1.Renewed", leases: renewed, sentAtMs } as const;
   state.send(channel.id, toProvider({ case: "renewed", value }));
+}
+
+/** See ../items/checkpoints.ts. */
+function handleSave(state: DemandState, { channel, nowMs }: Arrival, save: Save): void {
+  const { lease: wire, number, checkpoint } = save;
+  if (wire === undefined) {
+    closeMalformed(state, channel, "a Save without a lease", nowMs);
+    return;
+  }
+  const { store, options } = state;
+  const item = heldItem(state, channel, wire);
+  const lease = item?.lease;
+  if (item === undefined || lease === undefined) {
+    const known = store.get(Number(wire.sequence));
+    state.notifySettled(channel.id, wire, SettledStatus.LEASE_LOST, known?.state ?? "");
+    return;
+  }
+  const isNew = number > (lease.savedNumber ?? 0);
+  const refusal = isNew ? checkpointRefusal(state, item, checkpoint.length, nowMs) : undefined;
+  if (isNew && refusal === undefined) {
+    lease.savedNumber = number;
+    if (store.checkpoints.save(item, checkpoint, nowMs)) {
+      store.markChanged(item);
+      lease.runtimeUntilMs = nowMs + options.lease.maxRuntimeMs;
+      lease.progressUntilMs = nowMs + (options.lease.progressTimeoutMs ?? Infinity);
+      store.reschedule(item);
+    }
+  }
+  const { code: refusalCode, detail = "" } = refusal ?? {};
+  const value = { $typeName: "spillway.work.v1.Saved", lease: wire, number, detail } as const;
+  state.send(channel.id, toProvider({ case: "saved", value: { ...value, refusalCode } }));
+}
+
+function checkpointRefusal(
+  state: DemandState,
+  item: Item,
+  bytes: number,
+  nowMs: number,
+): WorkRefusal | undefined {
+  // The record and each delivery must fit into one message.
+  const bound = Math.min(maxCheckpointBytes, largestPayloadBytes - item.request.length);
+  if (bytes > bound) {
+    const detail =
+      `The checkpoint has ${String(bytes)} bytes, but beside this item's request at most ` +
+      `${String(bound)} are allowed. Save a reference to the data instead.`;
+    return { code: "PAYLOAD_TOO_LARGE", detail };
+  }
+  const fits = (more: number, usable: number): boolean =>
+    fitsReserve(state, { items: 0, bytes: more }, usable);
+  if (state.store.checkpoints.admits(item, bytes, fits)) return undefined;
+  const advice =
+    "The queue has no memory for more checkpoints. Raise the annotation spillway.dev/memory-limit";
+  state.refusedFullAtMs = nowMs;
+  state.memoryAdvice = advice;
+  return { code: "QUEUE_FULL", detail: `${advice}, or give the item back and try again later.` };
 }
 
 /** A provider's settlement of one lease. */

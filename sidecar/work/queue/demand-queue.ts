@@ -25,7 +25,7 @@
  *   item ready again without counting an attempt.
  * - Started: Renew extends the lease by `lease.duration`, up to `lease.maxRuntime` in total. Left
  *   by a settlement (Complete, Fail, Reject or Release), or by a lapse, which now counts as a
- *   failed attempt.
+ *   failed attempt. Save replaces the item's checkpoint meanwhile (../items/checkpoints.ts).
  * - Ended: by a settlement or a lapse, or withdrawn because the item was cancelled or passed its
  *   deadline. The queue sends Settled or Cancel.
  *
@@ -71,7 +71,7 @@ import { addContinuation, renewLeases, restoreRecords } from "./restore.ts";
 import type { RestoredRecord } from "../items/state-records.ts";
 import type { Age } from "../items/age-index.ts";
 import { DemandCalls } from "./demand-calls.ts";
-import type { DemandEffect, DemandInput } from "./demand-events.ts";
+import type { DemandEffect, DemandInput, ItemFilter } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
 import { handleMessage } from "./demand-protocol.ts";
@@ -81,6 +81,7 @@ import { explainItem, type Explanation } from "./explanation.ts";
 import type { FailureGroup, WorkerCount } from "../items/failure-counts.ts";
 import { grantReady } from "./granting.ts";
 import {
+  checkpointBytes,
   type KnownItem,
   Item,
   type ItemDetails,
@@ -90,9 +91,10 @@ import {
 } from "../core/item.ts";
 import { sameContract } from "../core/contract-cache.ts";
 import { failureOf, lastAttempts } from "../items/item-attempts.ts";
+import { candidatesOf, matchesFilter } from "./item-search.ts";
 import { Paging } from "./paging.ts";
 import { toRecord } from "./item-record.ts";
-import { itemInfoOf, ticketOf, ticketPartsOf } from "../items/item-snapshot.ts";
+import { itemInfoOf, ticketOf } from "../items/item-snapshot.ts";
 import { type Charge, type PodMemory, shareToEvict } from "../core/memory-charge.ts";
 import { providersOf, toProvider } from "../core/messages.ts";
 import type { DemandComponents } from "../core/ports.ts";
@@ -104,7 +106,6 @@ import type {
   ItemTimes,
   QueueTally,
 } from "../core/snapshot.ts";
-import type { TicketParts } from "../core/ticket.ts";
 
 /** The counters that the next primary continues. */
 export interface QueueNumbers {
@@ -193,8 +194,14 @@ export class DemandQueue {
       case "redrive":
         this.#calls.redrive(input, nowMs);
         return;
-      case "deadItems":
-        this.#calls.deadItems(input, nowMs);
+      case "bulk":
+        this.#calls.bulk(input, nowMs);
+        return;
+      case "batch":
+        this.#calls.batch(input, nowMs);
+        return;
+      case "setPaused":
+        this.#calls.setPaused(input);
         return;
       case "liftHolds":
         this.#calls.liftHolds(input);
@@ -246,6 +253,7 @@ export class DemandQueue {
     this.#calls.endOvertaken(nowMs);
     if (this.#calls.waiters > 0) this.#calls.admitWaiting(nowMs);
     this.#calls.addScheduled(nowMs);
+    state.pauses.set("manifest", state.options.paused);
     state.flushSettled();
     if (state.removed) reviewAdmissions(state);
     grantReady(state, nowMs);
@@ -301,11 +309,15 @@ export class DemandQueue {
     this.#state.memories = memories;
   }
 
-  /** The memory of open requests, their keys and errors, and of ended items and retained keys. */
+  /** The memory of open items, their keys and errors, and of ended items and retained keys. */
   get bytes(): { readonly open: number; readonly ended: number } {
-    const { pendingBytes, attemptBytes, endedBytes, limiter, ready } = this.#state.store;
+    const { pendingBytes, attemptBytes, endedBytes, limiter, ready, checkpoints } =
+      this.#state.store;
     const keyBytes = limiter.sizeBytes + ready.uniqueKeys.sizeBytes;
-    return { open: pendingBytes + attemptBytes + keyBytes, ended: endedBytes };
+    return {
+      open: pendingBytes + attemptBytes + keyBytes + checkpoints.sizeBytes,
+      ended: endedBytes,
+    };
   }
 
   /** The sequence of the item with this foreign ticket, while it is retained. */
@@ -435,6 +447,8 @@ export class DemandQueue {
       attempts: lastAttempts(item, nowMs),
       failure: failureOf(item),
       waitsForRetry: waitsForRetry(item),
+      checkpoint:
+        item instanceof Item && checkpointBytes(item) > 0 ? item.checkpoint?.data : undefined,
     };
   }
 
@@ -470,27 +484,25 @@ export class DemandQueue {
   }
 
   /**
-   * Lists items in the order of `compareTickets`. Scans and sorts all items of the queue.
-   * @param page.limit from 1 to 1,000.
-   * @param page.after the ticket of the last item on the previous page.
+   * Lists items in the order of their sequences. It may scan all items of the queue.
+   * @param page.after the sequence of the last item on the previous page, or 0.
    */
-  list(page: {
-    readonly limit: number;
-    readonly state?: ItemState;
-    readonly after?: TicketParts;
-  }): ItemPage {
+  list(
+    filter: ItemFilter,
+    page: { readonly limit: number; readonly after: number },
+    nowMs: number,
+  ): ItemPage {
     const { store, tickets } = this.#state;
-    const found = [];
-    for (const item of store.all()) {
-      if (page.state !== undefined && item.state !== page.state) continue;
-      const ticket = ticketPartsOf(item, tickets);
-      if (page.after !== undefined && compareTickets(ticket, page.after) <= 0) continue;
-      found.push({ item, ticket });
+    const items: ItemInfo[] = [];
+    for (const item of candidatesOf(store, filter, page.after)) {
+      if (!matchesFilter(item, filter, nowMs)) continue;
+      if (items.length >= page.limit) return { items, more: true };
+      const { code = "", message } = failureOf(item) ?? {};
+      const failure = message === undefined ? undefined : { code, message };
+      const request = item instanceof Item ? item.request : undefined;
+      items.push({ ...itemInfoOf(item, tickets), request, failure });
     }
-    found.sort((one, other) => compareTickets(one.ticket, other.ticket));
-    const first = found.slice(0, Math.min(page.limit, 1_000));
-    const items = first.map(({ item }) => itemInfoOf(item, tickets));
-    return { items, more: found.length > items.length };
+    return { items, more: false };
   }
 
   /** Up to `limit` retained outcomes with a number above `after`, oldest first. */
@@ -615,11 +627,4 @@ export class DemandQueue {
         state.send(channel.id, toProvider({ case: "providers", value }));
     }
   }
-}
-
-/** The order of item listings: by issuer, the earliest incarnation first, and then by sequence. */
-function compareTickets(one: TicketParts, other: TicketParts): number {
-  if (one.incarnation !== other.incarnation) return one.incarnation - other.incarnation;
-  if (one.nodeId !== other.nodeId) return one.nodeId < other.nodeId ? -1 : 1;
-  return one.sequence - other.sequence;
 }

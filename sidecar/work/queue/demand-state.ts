@@ -13,6 +13,7 @@ import { maxLeasesPerMessage, settled, toProvider } from "../core/messages.ts";
 import type { PodMemory } from "../core/memory-charge.ts";
 import { Mismatches } from "./mismatches.ts";
 import type { DemandComponents } from "../core/ports.ts";
+import { Pauses } from "../items/pauses.ts";
 import { Schedules } from "../items/schedules.ts";
 import { Settler } from "./settlement.ts";
 import type { Tickets } from "../core/ticket.ts";
@@ -51,6 +52,7 @@ export class DemandState {
   readonly contractCache: ContractCache;
   readonly settler: Settler;
   readonly schedules: Schedules;
+  readonly pauses: Pauses;
   readonly tickets: Tickets;
   readonly counters: DemandCounters = {
     added: 0,
@@ -108,9 +110,11 @@ export class DemandState {
     this.store.limiter.configure(spec.options);
     this.schedules = new Schedules(this.store.records, components.calendar);
     this.schedules.configure(spec.options.schedules);
+    this.pauses = new Pauses(this.store.records, components.calendar);
     this.settler = new Settler(this.store, components.random, {
       ended: (item) => {
         if (item.state === "done") this.counters.done += 1;
+        if (item.state === "done") this.store.kinds.countEvent(item, "doneItems");
         if (item.state === "dead") this.counters.dead += 1;
         this.emit({
           type: "outcome",
@@ -119,7 +123,8 @@ export class DemandState {
           item: itemInfoOf(item, this.tickets),
         });
       },
-      attemptFailed: (lapsed) => {
+      attemptFailed: (item, lapsed) => {
+        this.store.kinds.countEvent(item, "failedAttempts");
         this.counters.failed += 1;
         if (lapsed) this.counters.lapsed += 1;
       },
@@ -137,6 +142,10 @@ export class DemandState {
 
   get removed(): boolean {
     return this.removedUntilMs !== Infinity;
+  }
+
+  get isPaused(): boolean {
+    return this.options.paused || this.pauses.has("call");
   }
 
   /** Whether the queue accepts no more items. */

@@ -1,5 +1,5 @@
 /** Builds the report and the snapshot of a DemandQueue. */
-import type { DemandReport } from "../../reports/demand-report.ts";
+import { type DemandReport, withoutEmptyLists } from "../../reports/demand-report.ts";
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { creditOf } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
@@ -20,7 +20,7 @@ export function demandReport(state: DemandState, nowMs: number): DemandReport {
   const { store, options } = state;
   const schedules = state.schedules.statuses().map(scheduleReport);
   const failing = failingOf(state, { pendingItems: store.pendingItems }, nowMs);
-  return {
+  return withoutEmptyLists({
     name: state.name,
     request: state.contract.request,
     response: state.contract.response,
@@ -39,10 +39,13 @@ export function demandReport(state: DemandState, nowMs: number): DemandReport {
     deadDropped: formatDeadDropped(store, nowMs),
     ...(state.removed && { droppedInSeconds: Math.max(0, state.removedUntilMs - nowMs) / 1_000 }),
     limited: store.limiter.limited(nowMs),
-    ...(schedules.length > 0 && { schedules }),
+    schedules,
     ...(isRecent(state.lastKeyedMs, nowMs) && { usesKeys: true }),
-    paused: options.paused,
-  };
+    paused: state.isPaused,
+    pauses: state.pauses.report(),
+    ...store.kinds.report(nowMs),
+    stalledBatches: state.isPaused ? [] : store.batches.stalled(nowMs),
+  });
 }
 
 /** See `Retries.failing`. */
@@ -56,13 +59,13 @@ export function failingOf(
 }
 
 export function demandSnapshot(state: DemandState, waiters: number, nowMs: number): DemandSnapshot {
-  const { store, options } = state;
+  const { store } = state;
   const { pendingItems, pendingBytes, deadLettersDropped, outcomesDropped } = store;
   return {
     ...demandReport(state, nowMs),
     pendingItems,
     pendingBytes,
-    blockedItems: store.counts().ready - (options.paused ? 0 : store.limiter.runnableItems(nowMs)),
+    blockedItems: store.counts().ready - (state.isPaused ? 0 : store.limiter.runnableItems(nowMs)),
     waiters,
     totals: { ...state.counters, deadLettersDropped, outcomesDropped },
   };

@@ -4,7 +4,13 @@
  */
 import { creditOf, type DemandChannel } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
-import { type KnownItem, type DemandProvider, Item, type ItemState } from "../core/item.ts";
+import {
+  checkpointBytes,
+  type KnownItem,
+  type DemandProvider,
+  Item,
+  type ItemState,
+} from "../core/item.ts";
 import { type LimitReason, limitReasons } from "./limit-reasons.ts";
 import { type ProgressAge, progressAge } from "../core/progress.ts";
 
@@ -33,7 +39,11 @@ export type Reason =
    * dropped.
    */
   | { readonly code: "DEMAND_REMOVED"; readonly remainingMs: number }
-  | { readonly code: "PAUSED" }
+  | { readonly code: "PAUSED"; readonly by: "manifest" | "call" }
+  /** The item has a checkpoint, and its worker has given it back until a later time. */
+  | { readonly code: "SLEEPING"; readonly remainingMs: number }
+  /** A worker has lately given back an item of this kind, because it lacks the code. */
+  | { readonly code: "KIND_UNKNOWN"; readonly kind: string }
   /** No new provider is admitted. Connected providers continue. */
   | { readonly code: "DRAINING" }
   | { readonly code: "NO_PROVIDER" }
@@ -107,8 +117,13 @@ function reasonsOf(state: DemandState, item: KnownItem, nowMs: number): Reason[]
   switch (item.state) {
     case "delayed": {
       const remainingMs = Math.max(0, item.delayedUntilMs - nowMs);
+      const { kind = "", failed, isRetryDelay, delivery } = item;
+      const wasReleased = delivery > 0 && !isRetryDelay;
+      const isUnknown = wasReleased && state.store.kinds.isUnknown(kind, nowMs);
+      const sleeps = wasReleased && checkpointBytes(item) > 0;
       return [
-        { code: "DELAYED", remainingMs, failed: item.failed },
+        ...(isUnknown ? [{ code: "KIND_UNKNOWN", kind } as const] : []),
+        sleeps ? { code: "SLEEPING", remainingMs } : { code: "DELAYED", remainingMs, failed },
         ...queueWideReasons(state, nowMs),
       ];
     }
@@ -137,7 +152,8 @@ function queueWideReasons(state: DemandState, nowMs: number): Reason[] {
   const remainingMs = Math.max(0, state.removedUntilMs - nowMs);
   return [
     ...(state.removed ? [{ code: "DEMAND_REMOVED", remainingMs } as const] : []),
-    ...(state.options.paused ? [{ code: "PAUSED" } as const] : []),
+    ...(state.options.paused ? [{ code: "PAUSED", by: "manifest" } as const] : []),
+    ...(state.pauses.has("call") ? [{ code: "PAUSED", by: "call" } as const] : []),
     ...(state.draining ? [{ code: "DRAINING" } as const] : []),
   ];
 }

@@ -2,7 +2,9 @@
 import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { creditOf, type DemandChannel, isThrottled } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
-import { type Item, laneOf } from "../core/item.ts";
+import { attemptsLeft } from "./settlement.ts";
+import { allFailures } from "../items/checkpoints.ts";
+import { checkpointBytes, type Item, laneOf } from "../core/item.ts";
 import { deliver, leaseOf, toProvider } from "../core/messages.ts";
 
 /** The limits of one Deliver message. A single larger request gets a message of its own. */
@@ -21,7 +23,7 @@ export function grantReady(state: DemandState, nowMs: number): void {
   const { store, channels } = state;
   state.credited.push(...channels.resumeThrottled());
   state.failing.review(nowMs);
-  const open = !state.options.paused && !state.closed && !state.removed;
+  const open = !state.isPaused && !state.closed && !state.removed;
   if (open && store.ready.grantable > 0) {
     const touched: DemandChannel[] = [];
     while (store.limiter.allowsGrant) {
@@ -88,7 +90,7 @@ function grant(state: DemandState, { item, channel, nowMs }: Grant): Delivery {
     lease: wire,
     ticket: item.ticket,
     request: item.request,
-    attempt: item.failed + item.interrupted + 1,
+    attempt: allFailures(item) + item.interrupted + 1,
     traceparent: item.traceparent,
     contractTag: item.contractTag,
   };
@@ -96,9 +98,13 @@ function grant(state: DemandState, { item, channel, nowMs }: Grant): Delivery {
     const remainingMs = Math.max(1, Math.ceil(item.deadlineAtMs - nowMs));
     delivery.deadlineMs = Math.min(remainingMs, maxDeliveredDeadlineMs);
   }
-  if (item.failed + 1 >= state.options.retry.maxAttempts) delivery.isLastAttempt = true;
+  if (attemptsLeft(item, state.options.retry) <= 1) delivery.isLastAttempt = true;
   if (item.holds > 0) delivery.holds = item.holds;
   if (item.scheduledEpochMs !== undefined) delivery.scheduledEpochMs = item.scheduledEpochMs;
+  if (item.kind !== undefined) delivery.kind = item.kind;
+  if (item.batch !== undefined) delivery.batch = item.batch;
+  if (checkpointBytes(item) > 0) delivery.checkpoint = item.checkpoint?.data;
+  if (item.checkpoint?.generation) delivery.generation = item.checkpoint.generation;
   return delivery;
 }
 
@@ -108,14 +114,15 @@ function flush(state: DemandState, channel: DemandChannel): void {
   let batch: Delivery[] = [];
   let bytes = 0;
   for (const delivery of outbox) {
-    const full = batch.length >= maxBatchItems || bytes + delivery.request.length > maxBatchBytes;
+    const sizeBytes = delivery.request.length + (delivery.checkpoint?.length ?? 0);
+    const full = batch.length >= maxBatchItems || bytes + sizeBytes > maxBatchBytes;
     if (full && batch.length > 0) {
       state.send(channel.id, deliver(batch));
       batch = [];
       bytes = 0;
     }
     batch.push(delivery);
-    bytes += delivery.request.length;
+    bytes += sizeBytes;
   }
   if (batch.length > 0) state.send(channel.id, deliver(batch));
 }

@@ -14,6 +14,7 @@ import type { DemandState } from "./demand-state.ts";
 import {
   type Attempt,
   type AttemptError,
+  type Checkpoint,
   Item,
   type ItemInfo,
   itemStates,
@@ -57,7 +58,7 @@ export function toRecord(
     startedMsAgo: attempts.startedMsAgo,
     durationMs: attempts.durationMs,
     readyInMs: pending?.state === "delayed" ? pending.delayedUntilMs - nowMs : 0,
-    readyMsAgo: pending === undefined || pending.order === 0 ? 0 : nowMs - pending.readySinceMs,
+    readyMsAgo: pending === undefined ? 0 : nowMs - readyAtMs(pending, nowMs),
     orderingKey: item.orderingKey,
     fairnessKey: item.fairnessKey,
     uniqueKey: item.uniqueKey,
@@ -71,6 +72,10 @@ export function toRecord(
     isRetryDelay: pending?.isRetryDelay || undefined,
     isSuperseded: pending?.isSuperseded || undefined,
     scheduleEpochMs: pending?.scheduledEpochMs,
+    kind: item.kind,
+    batch: item.batch,
+    maxAttempts: pending?.maxAttempts,
+    checkpoint: pending?.checkpoint && checkpointToRecord(pending.checkpoint, nowMs),
     debounce: pending?.debounce && {
       $typeName: "spillway.queues.v1.Debounce",
       longestMs: pending.debounce.longestMs,
@@ -79,6 +84,17 @@ export function toRecord(
       changedMsAgo: nowMs - pending.debounce.changedAtMs,
     },
   };
+}
+
+/** An item without a rank has not begun to wait. It does so at the end of its delay. */
+function readyAtMs({ order, state, readySinceMs, delayedUntilMs }: Item, nowMs: number): number {
+  if (order !== 0) return readySinceMs;
+  return state === "delayed" ? delayedUntilMs : nowMs;
+}
+
+function checkpointToRecord({ savedAtMs, ...fields }: Checkpoint, nowMs: number) {
+  const savedMsAgo = fields.hashBefore === undefined ? 0 : nowMs - savedAtMs;
+  return { $typeName: "spillway.queues.v1.Checkpoint", ...fields, savedMsAgo } as const;
 }
 
 function finite(ms: number): number | undefined {
@@ -119,6 +135,9 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
       orderingKey: record.orderingKey,
       fairnessKey: record.fairnessKey || undefined,
       uniqueKey: record.uniqueKey,
+      kind: record.kind,
+      batch: record.batch,
+      maxAttempts: record.maxAttempts,
       idempotencyKey: record.idempotencyKey,
       traceparent: record.traceparent,
       contractTag: record.contractTag,
@@ -142,6 +161,13 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
   item.holds = clampCount(record.holds ?? 0);
   item.isRetryDelay = record.isRetryDelay ?? false;
   item.isSuperseded = record.isSuperseded ?? false;
+  item.checkpoint = record.checkpoint && {
+    data: record.checkpoint.data,
+    generation: clampCount(record.checkpoint.generation),
+    earlierFailures: clampCount(record.checkpoint.earlierFailures),
+    hashBefore: record.checkpoint.hashBefore,
+    savedAtMs: nowMs - clampMs(record.checkpoint.savedMsAgo),
+  };
   const ended = attemptsFromRecord(record, nowMs).filter(({ end }) => end !== "running");
   if (ended.length > 0) item.attempts = truncateAttempts(ended);
   return item;
@@ -230,6 +256,10 @@ export function itemMessageOf(
     $typeName: "spillway.queues.v1.ItemInfo",
     ticket,
     state: item?.state ?? "",
+    kind: item?.kind,
+    batch: item?.batch,
+    request: item?.request,
+    failure: item?.failure && { $typeName: "spillway.queues.v1.SystemError", ...item.failure },
     outcome: item?.outcome && outcomeToRecord(item.outcome),
     provider: item?.provider,
     submitter: item?.submitter,
@@ -244,7 +274,6 @@ export function itemMessageOf(
     },
     details: item?.lastAttempts && {
       $typeName: "spillway.queues.v1.ItemDetails",
-      request: item.request ?? noBytes,
       ...attemptsToRecord(item.lastAttempts, nowMs),
     },
   };
@@ -256,14 +285,18 @@ export function itemOfMessage(
   demand: string,
   nowMs: number,
 ): ItemInfo | undefined {
-  const { progress, details } = message;
+  const { progress, details, failure } = message;
   const state = itemStates.find((known) => known === message.state);
   if (state === undefined) return undefined;
   const item: ItemInfo = {
-    sequence: 0,
+    sequence: message.sequence ?? 0,
     ticket: message.ticket,
     demand,
     state,
+    kind: message.kind,
+    batch: message.batch,
+    request: message.request,
+    failure: failure && { code: failure.code, message: failure.message },
     acquired: message.acquired,
     failed: message.failed,
     priority: message.priority,
@@ -274,6 +307,5 @@ export function itemOfMessage(
     outcome: outcomeFromRecord(message.outcome),
   };
   if (details === undefined) return item;
-  const request = state === "dead" ? details.request : undefined;
-  return { ...item, request, lastAttempts: attemptsFromRecord({ ...details, state }, nowMs) };
+  return { ...item, lastAttempts: attemptsFromRecord({ ...details, state }, nowMs) };
 }

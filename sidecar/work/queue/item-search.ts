@@ -1,28 +1,32 @@
 /**
- * Lists the items of a node's queues, the newest first. Each queue has an index for each state, and
- * a search merges those that it needs. So a rare state is found at once, however busy the queue is.
- * Payloads are never read.
+ * Finds items by a filter. Payloads are never read.
+ *
+ * A program's lists and bulk calls go through one queue by sequence. The next primary has the same
+ * sequences, so their cursors outlive a failover, and no item is met twice.
+ *
+ * The console lists all queues of a node, the newest first. Each queue has an index for each state,
+ * and a search merges those that it needs. So a rare state is found at once, however busy the queue.
  */
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import { type Age, isOlder } from "../items/age-index.ts";
+import type { ItemFilter } from "./demand-events.ts";
 import type { DemandQueue } from "./demand-queue.ts";
+import { failedAtMs } from "../items/failure-counts.ts";
+import type { ItemStore } from "../items/item-store.ts";
 import { failureOf, lastAttempts } from "../items/item-attempts.ts";
 import { hasCode } from "../items/message-groups.ts";
-import { type ItemState, itemStates, type KnownItem } from "../core/item.ts";
+import { Item, itemStates, type KnownItem } from "../core/item.ts";
 
 /** The most items that one search looks at, because the queues stand still meanwhile. */
-const maxScannedItems = 10_000;
+export const maxScannedItems = 10_000;
 
-/** An item is found if it matches all given fields. */
-export interface ItemSearch {
-  readonly state?: ItemState | undefined;
+/** A filter, and what else a person may search for. */
+export interface ItemSearch extends Omit<ItemFilter, "tickets"> {
   /** Any key. */
   readonly key?: string | undefined;
-  /** The code of its failure, or of that failure's message group. */
-  readonly code?: string | undefined;
   /** The node id of a worker that has run one of its last attempts. */
   readonly worker?: string | undefined;
-  /** A key, the name of a Demand, the end of a ticket, or a part of an error in any case. */
+  /** A key, a kind, a Demand, the end of a ticket, or a part of an error in any case. */
   readonly search?: string | undefined;
   /** Only items that are older than this. */
   readonly after?: Age | undefined;
@@ -44,10 +48,33 @@ interface Source<Q> {
   heapIndex: number;
 }
 
+/** The items that a filter can match and whose sequences are above `after`, in their order. */
+export function candidatesOf(store: ItemStore, { tickets }: ItemFilter, after: number) {
+  if (tickets === undefined) return store.after(after);
+  const items = new Set(tickets.flatMap((it) => store.byTicket(it) ?? []));
+  const later = [...items].filter(({ sequence }) => sequence > after);
+  return later.sort((one, other) => one.sequence - other.sequence);
+}
+
+/** Tests all fields of a filter but its tickets. */
+export function matchesFilter(item: KnownItem, filter: ItemFilter, nowMs: number): boolean {
+  const { state, kind, batch, fairnessKey, code, olderThanMs } = filter;
+  return (
+    (state === undefined || item.state === state) &&
+    (kind === undefined || (item.kind ?? "") === kind) &&
+    (batch === undefined || item.batch === batch) &&
+    (fairnessKey === undefined || (item.fairnessKey ?? "") === fairnessKey) &&
+    (!olderThanMs ||
+      (item instanceof Item ? failedAtMs(item) : item.atMs) <= nowMs - olderThanMs) &&
+    (code === undefined || hasCode(failureOf(item), code))
+  );
+}
+
 /** @param queues by their owners, which the result names. */
 export function searchItems<Q>(
   queues: ReadonlyMap<Q, DemandQueue>,
   search: ItemSearch,
+  nowMs: number,
 ): FoundItems<Q> {
   const sources = new IndexedHeap<Source<Q>>({
     before: (left, right) => isOlder(right.item, left.item),
@@ -65,7 +92,7 @@ export function searchItems<Q>(
     }
   }
   const items: FoundItems<Q>["items"][number][] = [];
-  const isMatch = matcherOf(search);
+  const isMatch = matcherOf(search, nowMs);
   let next: Age | undefined;
   for (let scanned = 0; scanned < maxScannedItems && items.length < search.limit; scanned++) {
     const source = sources.peek();
@@ -81,16 +108,18 @@ export function searchItems<Q>(
 }
 
 /** Tests an item for all fields of a search that say what is wanted. */
-export function matcherOf(search: ItemSearch): (item: KnownItem, queue: DemandQueue) => boolean {
+export function matcherOf(
+  search: ItemSearch,
+  nowMs: number,
+): (item: KnownItem, queue: DemandQueue) => boolean {
   const hasText = search.search === undefined ? () => true : textMatcher(search.search);
-  return (item, queue) => matches(item, search) && hasText(item, queue);
+  return (item, queue) =>
+    matchesFilter(item, search, nowMs) && matches(item, search) && hasText(item, queue);
 }
 
-function matches(item: KnownItem, { state, key, code, worker }: ItemSearch): boolean {
+function matches(item: KnownItem, { key, worker }: ItemSearch): boolean {
   return (
-    (state === undefined || item.state === state) &&
     (key === undefined || hasKey(item, key)) &&
-    (code === undefined || hasCode(failureOf(item), code)) &&
     (worker === undefined || lastAttempts(item, 0).some((it) => it.worker === worker))
   );
 }
@@ -100,7 +129,7 @@ function textMatcher(text: string): (item: KnownItem, queue: DemandQueue) => boo
   // The console shows the last 10 characters of a ticket, after an ellipsis.
   const ticketEnd = /^(?:…|\.{3})?([-\w]{8,})$/.exec(text)?.[1];
   return (item, queue) => {
-    if (queue.name === text || hasKey(item, text)) return true;
+    if (queue.name === text || item.kind === text || hasKey(item, text)) return true;
     if (ticketEnd !== undefined && queue.item(item.sequence)?.ticket.endsWith(ticketEnd))
       return true;
     const failure = failureOf(item);

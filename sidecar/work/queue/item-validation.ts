@@ -1,14 +1,56 @@
-/** Validates the request and the options of an add. Each refusal names the field and its limit. */
+/** Validates adds, pages of batches and filters. Each refusal names the field and its limit. */
+import type { Add, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
-import { validateKey, maxKeyLength } from "../../../runtime/pure/item-key.ts";
-import type { AddOptions, AddOrigin } from "./demand-events.ts";
+import { validateKey, validateKind, maxKeyLength } from "../../../runtime/pure/item-key.ts";
+import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
+import { batchLimits, parseBatchId } from "../core/batch-id.ts";
+import type { ItemState } from "../core/item.ts";
+import type { AddOptions, AddOrigin, Bulk, ItemFilter } from "./demand-events.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
-import { maxDelayMs, maxDurationMs, maxEpochMs } from "../core/limits.ts";
-import type { WorkRefusal } from "../core/refusal.ts";
+import {
+  largestPayloadBytes,
+  maxAttemptsLimit,
+  maxDelayMs,
+  maxDurationMs,
+  maxEpochMs,
+} from "../core/limits.ts";
+import { invalidTicket, type WorkRefusal } from "../core/refusal.ts";
+import { isTicket } from "../core/ticket.ts";
 
 export const defaultPriority = 4;
 
 const maxProducerIdLength = 64;
+
+/** The most tickets that a filter may name. */
+export const maxFilterTickets = 1_000;
+
+/** The bytes that the options of one item may take in a message. */
+const itemOverheadBytes = 64;
+
+/** The states in which each action changes an item. */
+const changedStates: Readonly<Record<Exclude<Bulk["action"], "count">, readonly ItemState[]>> = {
+  cancel: ["ready", "delayed", "leased"],
+  redrive: ["dead", "delayed"],
+  discard: ["dead"],
+};
+
+/** The options of a program's add, without those that its stream supplies. */
+export function optionsOfAdd(add: Add): AddOptions {
+  return {
+    idempotencyKey: add.idempotencyKey,
+    orderingKey: add.orderingKey,
+    fairnessKey: add.fairnessKey,
+    uniqueKey: add.uniqueKey,
+    keepExisting: add.keepExisting || undefined,
+    kind: add.kind,
+    maxAttempts: add.maxAttempts,
+    priority: add.priority,
+    delayMs: numberOf(add.delayMs),
+    runAtEpochMs: numberOf(add.runAtEpochMs),
+    deadlineMs: numberOf(add.deadlineMs),
+    traceparent: add.traceparent === undefined ? undefined : validTraceparent(add.traceparent),
+  };
+}
 
 /** @returns why the item is invalid, or undefined. Free capacity is not checked here. */
 export function validateItem(
@@ -33,18 +75,124 @@ export function validateItem(
     validateString("fairnessKey", options.fairnessKey) ??
     validateString("uniqueKey", options.uniqueKey) ??
     validateKeyPair(options) ??
+    invalid(validateKind(options.kind)) ??
+    validateNumber("maxAttempts", options.maxAttempts, 1, maxAttemptsLimit) ??
     validateString("traceparent", options.traceparent) ??
     validateString("submitter", options.submitter) ??
     (options.origin && validateOrigin(options.origin))
   );
 }
 
+/** @returns why the call is invalid, or undefined. Free capacity is not checked here. */
+export function validateBatchCall(
+  { id, page }: BatchCall,
+  limits: DemandOptions["queue"],
+  nowEpochMs: number,
+): WorkRefusal | undefined {
+  const { items = [], next = "" } = page ?? {};
+  const refusal =
+    validateBatchId(id) ??
+    validatePageSize("items", items.length, batchLimits.pageItems) ??
+    validatePageSize("bytes", pageBytes(items), largestPayloadBytes) ??
+    validateNumber("The length of the cursor", next.length, 0, batchLimits.cursorLength);
+  if (refusal !== undefined) return refusal;
+  for (const [index, add] of items.entries()) {
+    const options = optionsOfAdd(add);
+    const problem =
+      ((options.idempotencyKey ?? options.uniqueKey) === undefined ? undefined : keyInBatch) ??
+      validateItem(add.request, options, limits) ??
+      validateTimeUntilRunAt(options, nowEpochMs);
+    if (problem === undefined) continue;
+    return { ...problem, detail: `Item ${String(index)} of the page: ${problem.detail}` };
+  }
+  return undefined;
+}
+
+/** An upper bound on the size of a page in a message, without its id and cursor. */
+export function pageBytes(items: readonly Add[]): number {
+  let bytes = 0;
+  for (const {
+    request,
+    kind = "",
+    orderingKey = "",
+    fairnessKey = "",
+    traceparent = "",
+  } of items) {
+    const length = kind.length + orderingKey.length + fairnessKey.length + traceparent.length;
+    bytes += itemOverheadBytes + request.length + 3 * length;
+  }
+  return bytes;
+}
+
+/** The refusal of a page that can never fit. @param cause says where the limit comes from. */
+export function validatePageSize(
+  unit: string,
+  value: number,
+  bound: number,
+  cause = "",
+): WorkRefusal | undefined {
+  if (value <= bound) return undefined;
+  const detail =
+    `The page has ${String(value)} ${unit}, but at most ${String(bound)} are allowed${cause}. ` +
+    "Use smaller pages.";
+  return { code: "PAYLOAD_TOO_LARGE", detail, bound, value };
+}
+
+export function validateFilter(filter: ItemFilter): WorkRefusal | undefined {
+  const { kind, batch, fairnessKey, code, olderThanMs = 0, tickets } = filter;
+  return (
+    invalid(validateKind(kind || undefined)) ??
+    (batch === undefined ? undefined : validateBatchId(batch)) ??
+    validateString("fairnessKey", fairnessKey || undefined) ??
+    validateString("code", code) ??
+    validateNumber("olderThan in ms", Math.ceil(olderThanMs), 0, maxEpochMs) ??
+    // An empty list would be no filter at all in a message.
+    validateNumber("The number of tickets", tickets?.length, 1, maxFilterTickets) ??
+    (tickets?.every(isTicket) === false ? invalidTicket : undefined)
+  );
+}
+
+export function validateBulk({
+  action,
+  filter,
+  all,
+  limit,
+  restart,
+}: Bulk): WorkRefusal | undefined {
+  const refusal = validateFilter(filter) ?? validateNumber("limit", limit, 0, 2 ** 32 - 1);
+  if (refusal !== undefined || action === "count") return refusal;
+  const { state } = filter;
+  if (state !== undefined && !changedStates[action].includes(state)) {
+    const states = changedStates[action].join(", ");
+    return invalid(`The state is ${state}, but ${action} changes only these: ${states}.`);
+  }
+  if (restart === true && (action !== "redrive" || state === "delayed")) {
+    return invalid("restart is only for the redrive of dead items. Leave it out.");
+  }
+  if (all === true || Object.values(filter).some((it) => it !== undefined)) return undefined;
+  return invalid(`The filter is empty. Name what to ${action}, or confirm it with all.`);
+}
+
+function validateBatchId(id: string): WorkRefusal | undefined {
+  if (parseBatchId(id) !== undefined) return undefined;
+  const { levels, idLength } = batchLimits;
+  return invalid(
+    `This is not the id of a batch. It is LEVEL.TICKET.GENERATION.NAME, with a level from 1 to ` +
+      `${String(levels)}, and at most ${String(idLength)} ASCII characters.`,
+  );
+}
+
+const keyInBatch = invalid(
+  "An item of a batch has no idempotency key and no unique key, because its page is added " +
+    "exactly once anyway. Leave it out.",
+);
+
 /** What else an add must meet if the items of its queue are rows. */
 export function validateRowOptions(
   options: AddOptions,
   nowEpochMs: number,
 ): WorkRefusal | undefined {
-  const { uniqueKey, submitter, runAtEpochMs } = options;
+  const { uniqueKey, submitter } = options;
   if (uniqueKey !== undefined || submitter !== undefined) {
     const what = uniqueKey === undefined ? "named producers or submitters" : "unique keys";
     const detail =
@@ -52,6 +200,11 @@ export function validateRowOptions(
       "durability Replicated.";
     return { code: "INVALID_ARGUMENT", detail };
   }
+  return validateTimeUntilRunAt(options, nowEpochMs);
+}
+
+function validateTimeUntilRunAt(options: AddOptions, nowEpochMs: number): WorkRefusal | undefined {
+  const { runAtEpochMs } = options;
   if (runAtEpochMs === undefined || validateRunAt(options) !== undefined) return undefined;
   return validateTimes({ ...options, delayMs: Math.max(0, Math.ceil(runAtEpochMs - nowEpochMs)) });
 }
@@ -129,7 +282,11 @@ function validateDelay(
 }
 
 /** A request that replaces an earlier one takes its place, and so would overtake others. */
-function validateKeyPair({ uniqueKey, orderingKey }: AddOptions): WorkRefusal | undefined {
+function validateKeyPair(options: AddOptions): WorkRefusal | undefined {
+  const { uniqueKey, orderingKey, keepExisting } = options;
+  if (uniqueKey === undefined && keepExisting === true) {
+    return invalid("ifExists needs a uniqueKey, by which the existing item is found.");
+  }
   if (uniqueKey === undefined || orderingKey === undefined) return undefined;
   const detail =
     "An item cannot have both uniqueKey and orderingKey, because a replaced request would " +
@@ -142,4 +299,12 @@ function validateString(field: string, value: string | undefined): WorkRefusal |
   return detail === undefined
     ? undefined
     : { code: "INVALID_ARGUMENT", detail, bound: maxKeyLength };
+}
+
+function invalid(detail: string | undefined): WorkRefusal | undefined {
+  return detail === undefined ? undefined : { code: "INVALID_ARGUMENT", detail };
+}
+
+function numberOf(value: bigint | undefined): number | undefined {
+  return value === undefined ? undefined : Number(value);
 }

@@ -42,7 +42,7 @@ export class Paging {
     return this.#state.store.get(sequence);
   }
 
-  /** Takes over a hold or a schedule. */
+  /** Takes over a hold, a pause or a schedule. */
   loadState(restored: RestoredRecord, nowMs: number): void {
     restoreRecord(this.#state, restored, nowMs);
   }

@@ -6,6 +6,7 @@ import {
   type Charge,
   chargeOf,
   exceededPart,
+  exceedsReserve,
   type Growth,
   type PodMemory,
   recordBytes,
@@ -41,7 +42,8 @@ export function isWithin(
   limits: { readonly maxItems: number; readonly maxBytes: number },
 ): boolean {
   if (items === 0) return bytes <= Math.max(0, limits.maxBytes - store.pendingBytes);
-  return store.pendingItems < limits.maxItems && store.pendingBytes + bytes <= limits.maxBytes;
+  const { pendingItems, pendingBytes } = store;
+  return pendingItems + items <= limits.maxItems && pendingBytes + bytes <= limits.maxBytes;
 }
 
 /** The pod in which the queue would not fit after this growth. See core/memory-charge.ts. */
@@ -54,6 +56,13 @@ function fullPod(state: DemandState, growth: Growth): PodMemory | undefined {
 export function hasMemory(state: DemandState, growth: Growth): boolean {
   if (state.store.isShortOfMemory) return isWithin(state, growth, exemptLimits);
   return fullPod(state, growth) === undefined;
+}
+
+/** Whether the open items fit after this growth, with a part of each pod's reserve. */
+export function fitsReserve(state: DemandState, growth: Growth, usable: number): boolean {
+  if (state.store.isShortOfMemory) return false;
+  const charge = chargeAfter(state, growth);
+  return !state.memories.some((it) => exceedsReserve(charge, it, "open", usable));
 }
 
 function chargeAfter({ store }: DemandState, { items, bytes }: Growth): Charge {

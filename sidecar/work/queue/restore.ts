@@ -70,11 +70,13 @@ export function* restoreRecords(
 
 /** Takes over one record of any kind. */
 export function restoreRecord(state: DemandState, restored: RestoredRecord, nowMs: number): void {
-  const { store, schedules } = state;
+  const { store, schedules, pauses } = state;
   const kind = restored.record.state;
   if (kind === "hold") store.limiter.restoreHold(restored);
   else if (kind === "key") store.retainedKeys.restore(restored);
   else if (kind === "schedule") schedules.restore(restored);
+  else if (kind === "pause") pauses.restore(restored);
+  else if (kind === "batch") store.batches.restore(restored);
   else restoreItem(state, restored, nowMs);
 }
 
@@ -102,7 +104,8 @@ function restoreItem(state: DemandState, restored: RestoredRecord, nowMs: number
   const item = itemFromRecord(record, sequence, recordedAtMs);
   store.add(item, recordedAtMs + Math.min(record.readyInMs, maxDelayMs), nowMs);
   // The waiting time continues from the previous primary.
-  if (item.state === "ready") item.readySinceMs = readySinceOf(record, recordedAtMs);
+  if (item.state === "ready")
+    item.readySinceMs = Math.min(nowMs, readySinceOf(record, recordedAtMs));
   continueItem(state, item, restored, nowMs);
 }
 
@@ -149,6 +152,7 @@ function continueItem(state: DemandState, item: Item, from: RestoredRecord, nowM
   } else if (record.state === "leased") {
     item.interrupted += 1;
   }
+  if (item.state !== "leased") store.checkpoints.countProgress(item);
   const end = endStates.find((it) => it === record.state);
   const outcome = outcomeFromRecord(record.outcome);
   if (end === undefined || outcome === undefined) return;
@@ -167,7 +171,8 @@ function resumeLease(state: DemandState, item: Item, running: RunningLease, nowM
   state.store.lease(item, lease);
   if (runningMs === undefined) return;
   state.store.start(item, lease, nowMs - runningMs);
-  lease.runtimeUntilMs = nowMs - runningMs + maxRuntimeMs;
+  const { hashBefore, savedAtMs = 0 } = item.checkpoint ?? {};
+  lease.runtimeUntilMs = (hashBefore === undefined ? nowMs - runningMs : savedAtMs) + maxRuntimeMs;
   lease.progressUntilMs = nowMs + progressTimeoutMs;
   state.store.reschedule(item);
 }

@@ -1,6 +1,10 @@
+import { ReleaseCause } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 import type { Random } from "../../../runtime/pure/ports.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
+import { maxFailures } from "../core/limits.ts";
+import { allFailures } from "../items/checkpoints.ts";
+import { unknownKindBackoff } from "../items/kinds.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
 import {
   type ApplicationErrorInfo,
@@ -20,7 +24,7 @@ export interface SettlerListener {
   /** An outcome was recorded. */
   ended(item: Item): void;
   /** An attempt has failed. `lapsed` means that its lease expired or its provider was lost. */
-  attemptFailed(lapsed: boolean): void;
+  attemptFailed(item: Item, lapsed: boolean): void;
   /** A provider has delivered a result, or failed in a way that another attempt could mend. */
   providerEnded(provider: DemandProvider, hasFailed: boolean, nowMs: number): void;
 }
@@ -66,9 +70,10 @@ export class Settler {
   /** Makes the item dead without further attempts. */
   reject(item: Item, lease: ItemLease, error: ApplicationErrorInfo, nowMs: number): void {
     lease.end = "reject";
+    this.#store.checkpoints.countProgress(item);
     item.failed += 1;
     this.#store.recordFailure(item, error, nowMs);
-    this.#listener.attemptFailed(false);
+    this.#listener.attemptFailed(item, false);
     this.#endWithError(item, error, nowMs);
   }
 
@@ -76,9 +81,25 @@ export class Settler {
   release(
     item: Item,
     lease: ItemLease,
-    { nowMs, delayMs }: { readonly nowMs: number; readonly delayMs: number },
+    how: { readonly nowMs: number; readonly delayMs: number; readonly cause?: ReleaseCause },
   ): void {
+    const { nowMs, cause = ReleaseCause.UNSPECIFIED } = how;
+    let { delayMs } = how;
     lease.end = "release";
+    this.#store.checkpoints.countProgress(item);
+    if (cause !== ReleaseCause.UNSPECIFIED) {
+      // The time until it wakes is neither an attempt nor waiting time.
+      item.acquired = Math.max(0, item.acquired - 1);
+      item.order = 0;
+    }
+    if (cause === ReleaseCause.LOOK || cause === ReleaseCause.UNKNOWN_KIND) {
+      this.#store.limiter.returnTokens(laneOf(item).key);
+    }
+    if (cause === ReleaseCause.UNKNOWN_KIND) {
+      this.#store.kinds.countUnknown(item, nowMs);
+      const ceilingMs = backoffCeilingMs(unknownKindBackoff, item.delivery);
+      delayMs = Math.round((ceilingMs * (1 + this.#random.next())) / 2);
+    }
     this.#store.requeue(item, nowMs + delayMs, nowMs);
   }
 
@@ -86,6 +107,7 @@ export class Settler {
   hold(item: Item, lease: ItemLease, readyAtMs: number, nowMs: number): void {
     // A duplicate of the Fail is recognized by the way in which the lease ended.
     lease.end = "fail";
+    this.#store.checkpoints.countProgress(item);
     item.holds += 1;
     item.order = 0;
     item.isRetryDelay = true;
@@ -102,15 +124,16 @@ export class Settler {
     at: { readonly options: DemandOptions; readonly nowMs: number },
   ): void {
     if (item.lease !== undefined) item.lease.end = end;
+    this.#store.checkpoints.countProgress(item);
     item.failed += 1;
     const error = attempt.error ?? { code: undefined, message: attempt.reason };
     this.#store.recordFailure(item, error, at.nowMs);
-    this.#listener.attemptFailed(end === "lapsed");
+    this.#listener.attemptFailed(item, end === "lapsed");
     const { retry } = at.options;
     const isRetryable = attempt.error?.retryable !== false;
     if (isRetryable && item.lease !== undefined)
       this.#listener.providerEnded(item.lease.provider, true, at.nowMs);
-    if (isRetryable && item.failed < retry.maxAttempts) {
+    if (isRetryable && attemptsLeft(item, retry) > 0) {
       this.#store.retries.countFailure(item, at.nowMs);
       const waitMs = attempt.delayMs ?? backoffMs(retry.backoff, item.failed, this.#random);
       item.isRetryDelay = true;
@@ -121,7 +144,8 @@ export class Settler {
     if (attempt.error !== undefined) {
       this.#endWithError(item, attempt.error, at.nowMs);
     } else {
-      const message = `${String(item.failed)} of ${String(retry.maxAttempts)} attempts failed; the last: ${attempt.reason}`;
+      const [failed, allowed] = [allFailures(item), allFailures(item) + attemptsLeft(item, retry)];
+      const message = `${String(failed)} of ${String(allowed)} attempts failed; the last: ${attempt.reason}`;
       this.#endWithSystemError(item, "dead", { code: "ATTEMPTS_EXHAUSTED", message }, at.nowMs);
     }
   }
@@ -148,6 +172,7 @@ export class Settler {
       lease.isInterrupted = true;
     }
     lease.end = "lapsed";
+    this.#store.checkpoints.countProgress(item);
     this.#store.requeue(item, at.nowMs, at.nowMs);
   }
 
@@ -188,8 +213,15 @@ export class Settler {
 
   #end(item: Item, state: EndState, outcome: Parameters<ItemStore["end"]>[2], nowMs: number): void {
     this.#store.end(item, state, outcome, nowMs);
+    this.#store.batches.countEnded(item.batch, state, 1, nowMs);
     this.#listener.ended(item);
   }
+}
+
+/** How many more attempts may fail before the item is dead, unless they make progress. */
+export function attemptsLeft(item: Item, retry: DemandOptions["retry"]): number {
+  const maxAttempts = item.maxAttempts ?? retry.maxAttempts;
+  return Math.min(maxAttempts - item.failed, maxFailures - allFailures(item));
 }
 
 /**

@@ -192,6 +192,8 @@ export class BackupStream {
       const sizeBytes =
         recordOverheadBytes +
         (item === undefined ? 0 : item.request.length + maxBytesPerChar * countErrorChars(item)) +
+        (item?.checkpoint?.data.length ?? 0) +
+        maxBytesPerChar * ((item?.batch?.length ?? 0) + (item?.batchState?.cursor?.length ?? 0)) +
         (result?.case === "result" ? result.value.length : 0);
       // A large record is sent alone, or the message could exceed the size limit.
       if (records.length > 0 && bytes + sizeBytes > messageLimits.bytes) break;

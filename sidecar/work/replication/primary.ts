@@ -7,6 +7,7 @@ import type { PodMemory } from "../core/memory-charge.ts";
 import type { DemandEffect } from "../queue/demand-events.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import { HeldEffects, stallMs } from "../queue/held-effects.ts";
+import { pageBytes } from "../queue/item-validation.ts";
 import { BackupStream, type Heartbeat } from "./backup-stream.ts";
 import { ForwardedAdds } from "./forwarded-adds.ts";
 import type { Outgoing, PrimaryInput } from "./pod-events.ts";
@@ -133,7 +134,10 @@ export class Primary {
   }
 
   take(input: PrimaryInput, nowMs: number): void {
-    this.#held.take(input, nowMs);
+    if (input.type === "batch" && input.batch.page !== undefined) {
+      const refusal = this.#log?.admit(pageBytes(input.batch.page.items), nowMs);
+      this.#held.take({ ...input, refusal }, nowMs);
+    } else this.#held.take(input, nowMs);
   }
 
   /** Ends the queue's tick, and holds its effects. */

@@ -277,7 +277,9 @@ function payloadOf({ heapBytes, totalBytes }: Charge): number {
 /** The charge of a replica from a disk, until a primary tells it. */
 function estimate({ items }: StoredReplica): Charge {
   let payloadBytes = 0;
-  for (const { record } of items.values()) payloadBytes += record.request.length;
+  for (const { record } of items.values()) {
+    payloadBytes += record.request.length + (record.checkpoint?.data.length ?? 0);
+  }
   return chargeOf(items.size * recordBytes.item, payloadBytes);
 }
 
@@ -290,9 +292,11 @@ function share(sequence: number, old: Snapshot["items"], items: Snapshot["items"
   const [before, record] = [old.get(sequence), items.get(sequence)?.record];
   if (record === undefined) return 0;
   const { request, outcome } = record;
-  const resultBytes = outcome?.kind.case === "result" ? outcome.kind.value.length : 0;
+  const otherBytes =
+    (outcome?.kind.case === "result" ? outcome.kind.value.length : 0) +
+    (record.checkpoint?.data.length ?? 0);
   if (before === undefined || !hasSameBytes(before.record.request, request)) {
-    return request.length + resultBytes;
+    return request.length + otherBytes;
   }
   record.request = before.record.request;
   const isConstant = record.state === "key" || record.state === "receipt";
@@ -301,7 +305,7 @@ function share(sequence: number, old: Snapshot["items"], items: Snapshot["items"
   if (isSame && (record.state === "key" || record.ticket === before.record.ticket)) {
     items.set(sequence, before);
   }
-  return resultBytes;
+  return otherBytes;
 }
 
 /** The fields that tell one key or receipt from another. */

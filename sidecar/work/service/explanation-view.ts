@@ -42,6 +42,10 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
       const after = failed === 0 ? "" : ` after ${formatCount(failed, "failed attempt")}`;
       return { code, message: `it waits until ${until}${after}`, facts: { until, failed } };
     }
+    case "SLEEPING": {
+      const until = dateAfter(reason.remainingMs, nowEpochMs);
+      return { code: reason.code, message: `it sleeps until ${until}`, facts: { until } };
+    }
     case "DEMAND_REMOVED": {
       const until = dateAfter(reason.remainingMs, nowEpochMs);
       const message = `the Demand was removed: the item will be deleted at ${until}, unless the manifest is back before`;
@@ -100,6 +104,7 @@ function messageOf(
     {
       readonly code:
         | "DELAYED"
+        | "SLEEPING"
         | "DEMAND_REMOVED"
         | "PROVIDER_LOST"
         | "LEASED"
@@ -122,7 +127,11 @@ function messageOf(
     case "SCHEDULED":
       return `the schedule ${reason.schedule} has added it, and adds no other until it has ended or waits for a retry`;
     case "PAUSED":
-      return "the Demand is paused. Set spec.paused to false to continue";
+      return reason.by === "manifest"
+        ? "the Demand is paused. Set spec.paused to false to continue"
+        : "a call has paused the Demand. Run spillway resume to continue";
+    case "KIND_UNKNOWN":
+      return `workers give it back, because they have no code for ${reason.kind === "" ? "items without a kind" : `the kind ${reason.kind}`}`;
     case "DRAINING":
       return "the sidecar is shutting down and accepts no new providers";
     case "NO_PROVIDER":

@@ -14,12 +14,22 @@ export function resultOf({ outcome }: ItemInfo): Uint8Array | string {
   }
 }
 
-/** Truncates a page whose results are too large for one response. The first item always stays. */
+/** The size of what a list has of an item's payloads and errors. */
+export function listedBytes(item: ItemInfo): number {
+  return resultOf(item).length + (item.request?.length ?? 0) + (item.failure?.message.length ?? 0);
+}
+
+/** Truncates a page whose payloads are too large for one response. The first item always stays. */
 export function truncatePage(page: ItemsPage): ItemsPage {
   let bytes = 0;
   const end = page.items.findIndex((item, index) => {
-    bytes += resultOf(item).length;
+    bytes += listedBytes(item);
     return index > 0 && bytes > apiLimits.pageResultBytes;
   });
-  return end === -1 ? page : { items: page.items.slice(0, end), more: true };
+  return end === -1 ? page : { ...page, items: page.items.slice(0, end), more: true };
+}
+
+/** The cursor of the page that follows this item. */
+export function cursorAfter({ sequence }: ItemInfo): string {
+  return String(sequence);
 }

@@ -5,7 +5,7 @@
 import type { Refusal, Result } from "../../refusals/refusal.ts";
 import type { FailureGroup, WorkerCount } from "../items/failure-counts.ts";
 import type { ItemSearch } from "../queue/item-search.ts";
-import type { Attempt } from "../core/item.ts";
+import type { Attempt, ItemDetails } from "../core/item.ts";
 import type { HistoryStep } from "../items/queue-history.ts";
 import type { ItemState, ItemInfo } from "./work-service.ts";
 
@@ -22,6 +22,8 @@ export interface ItemRow {
   readonly ticket: string;
   readonly demand: string;
   readonly state: ItemState;
+  readonly kind: string | undefined;
+  readonly batch: string | undefined;
   readonly createdAtMs: number;
   readonly priority: number;
   readonly attemptCount: number;
@@ -51,7 +53,7 @@ export interface RowPage {
   readonly next: { readonly cursor: string; readonly createdAtMs: number } | undefined;
 }
 
-export type ItemAction = "cancel" | "redrive" | "discard";
+export type ItemAction = "cancel" | "redrive" | "restart" | "discard";
 
 export interface ItemChanges {
   readonly changed: readonly string[];
@@ -68,8 +70,8 @@ export interface OwnQueueService {
   list(query: RowQuery): Promise<Result<RowPage>>;
   /** Refusals: UNKNOWN_TICKET, OUTCOME_DROPPED, and QUEUE_LOST if another pod may have the item. */
   item(ticket: string): Promise<Result<ItemRow & { readonly attempts: readonly AttemptRow[] }>>;
-  /** The item, with what the queue has of its request. The refusals are those of `item`. */
-  withPayloads(ticket: string): Promise<Result<ItemInfo>>;
+  /** The item, with its checkpoint and what there is of its request. It is refused like `item`. */
+  withPayloads(ticket: string): Promise<Result<ItemInfo & Pick<ItemDetails, "checkpoint">>>;
   /** Ignores the tickets whose items may be at another pod. */
   change(action: ItemAction, tickets: readonly string[]): Promise<ItemChanges>;
 }

@@ -2,6 +2,10 @@
 export const reasonCodes = [
   /** The item waits for its start time, or for the next attempt after a failed one. */
   "DELAYED",
+  /** The item has saved its progress, and sleeps. It may wait for a time, or for a batch. */
+  "SLEEPING",
+  /** Workers give items of this kind back, because they have no code for it. */
+  "KIND_UNKNOWN",
   /** An earlier item with the same ordering key has not ended yet. */
   "ORDERING_KEY_BLOCKED",
   /** An earlier item with the same unique key has not ended yet. */
@@ -20,7 +24,7 @@ export const reasonCodes = [
   "SCHEDULED",
   /** The Demand was removed, or no longer selects the program. Its items are deleted later. */
   "DEMAND_REMOVED",
-  /** The Demand is paused, so providers get no items. */
+  /** The manifest or a call has paused the Demand, so providers get no items. */
   "PAUSED",
   /** The sidecar is shutting down. It accepts no new providers. Connected ones continue. */
   "DRAINING",

@@ -29,7 +29,9 @@ export function withoutStandbys(
     demand: (name) => refusalFor(name) ?? service.demand(name),
     add: (...args) => byName(args[0]) ?? service.add(...args),
     items: (...args) => byName(args[0]) ?? service.items(...args),
-    deadItems: (...args) => byName(args[0]) ?? service.deadItems(...args),
+    bulk: (...args) => byName(args[0]) ?? service.bulk(...args),
+    setPaused: (...args) => byName(args[0]) ?? service.setPaused(...args),
+    batch: (...args) => byName(args[0]) ?? service.batch(...args),
     liftHolds: (...args) => byName(args[0]) ?? service.liftHolds(...args),
     subscribeOutcomes: (...args) => refusalFor(args[0]) ?? service.subscribeOutcomes(...args),
     acknowledge: (demand, ticket) => {
@@ -40,6 +42,6 @@ export function withoutStandbys(
     explain: (ticket) => byName(demandOf(ticket)) ?? service.explain(ticket),
     waitForItem: (...args) => byName(demandOf(args[0])) ?? service.waitForItem(...args),
     cancel: (ticket) => byName(demandOf(ticket)) ?? service.cancel(ticket),
-    redrive: (ticket) => byName(demandOf(ticket)) ?? service.redrive(ticket),
+    redrive: (...args) => byName(demandOf(args[0])) ?? service.redrive(...args),
   };
 }

@@ -2,10 +2,11 @@
  * The work API that HTTP routes, gRPC streams and push delivery call. Payloads are bytes: the HTTP
  * routes convert them from and to JSON.
  */
+import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { ResolvedContract } from "../../contract/contract.ts";
 import type { PulledItem, Settlement } from "../provider/capability-events.ts";
-import type { AddOptions } from "../queue/demand-events.ts";
+import type { AddOptions, Bulk, BulkSlice, ItemFilter } from "../queue/demand-events.ts";
 import type { ItemInfo, ItemState } from "../core/item.ts";
 import type { NotReadyReason } from "../core/not-ready-reason.ts";
 import type { ItemPage } from "../core/snapshot.ts";
@@ -13,7 +14,7 @@ import type { ReasonCode } from "./reason-code.ts";
 import type { Result } from "../../refusals/refusal.ts";
 
 export type { PulledItem, Settlement } from "../provider/capability-events.ts";
-export type { AddOptions } from "../queue/demand-events.ts";
+export type { AddOptions, Bulk, ItemFilter } from "../queue/demand-events.ts";
 export type { ApplicationErrorInfo, ItemInfo, ItemState, Outcome } from "../core/item.ts";
 export type { NotReadyReason } from "../core/not-ready-reason.ts";
 
@@ -23,29 +24,11 @@ export interface ClockReadings {
   readonly nowEpochMs: number;
 }
 
-/** Selects the dead items of a Demand that match all given fields. */
-export interface DeadItemsQuery {
-  /** `delayed` makes a redrive select the items that wait for a retry instead. */
-  readonly state?: "dead" | "delayed";
-  readonly tickets?: readonly string[];
-  /** The code of the outcome. */
-  readonly code?: string;
-  /** The minimum time since the item died, or its last attempt failed. */
-  readonly olderThanMs?: number;
-  /** 0 to 1,000. The items that have been dead longest are selected first. */
-  readonly limit: number;
-}
+export interface BulkResult extends BulkSlice, Pick<ItemsPage, "pod"> {}
 
-/** The result of a bulk redrive or discard. */
-export interface DeadItemsResult {
-  /** The number of items that were redriven or discarded. */
-  readonly done: number;
-  /** The number of matching items that are still dead. */
-  readonly left: number;
-  /** How many a newer request of their unique key keeps dead, if any. They are not `left`. */
-  readonly skipped?: number | undefined;
-  /** See `ItemsPage.pod`. */
-  readonly pod?: string;
+export interface PauseResult extends Pick<ItemsPage, "pod"> {
+  /** False if the queue was already paused by a call, or was not. */
+  readonly hasChanged: boolean;
 }
 
 export interface LiftedHolds extends Pick<ItemsPage, "pod"> {
@@ -60,10 +43,9 @@ export type QueueScope = "demand" | "pod";
 export interface ItemsQuery {
   /** 1 to 1,000. */
   readonly limit: number;
-  /** If absent, items in all states are listed. */
-  readonly state?: ItemState;
-  /** The last ticket of the previous page. Its item need not exist any more. */
-  readonly after?: string;
+  readonly filter: ItemFilter;
+  /** The `sequence` of the last item on the previous page. That item need not exist any more. */
+  readonly cursor?: string | undefined;
 }
 
 export interface ItemsPage extends ItemPage {
@@ -173,7 +155,7 @@ export interface ProducerService {
   addsMayWait(demand: string): boolean;
   /**
    * Lists the items of a queue, which is scanned for that. Refusals:
-   * UNKNOWN_DEMAND, and INVALID_ARGUMENT if `after` is not a ticket of this Demand.
+   * UNKNOWN_DEMAND, and INVALID_ARGUMENT for the filter or the cursor.
    */
   items(demand: string, query: ItemsQuery): Promise<Result<ItemsPage>>;
   /** Explains why the item is not moving. The refusals are those of `item`. */
@@ -185,18 +167,23 @@ export interface ProducerService {
   /**
    * Starts the next run of a dead item, or ends the delay of a delayed one. The refusals are those
    * of `item`, QUEUE_FULL, DRAINING, and INVALID_ARGUMENT in any other state.
+   * @param restart a dead item loses its checkpoint, and gets the next generation.
    */
-  redrive(ticket: string): Promise<Result<ItemInfo>>;
+  redrive(ticket: string, restart?: boolean): Promise<Result<ItemInfo>>;
   /**
-   * Discards dead items, or redrives as many as the queue has capacity for. Refusals:
-   * UNKNOWN_DEMAND, DRAINING, UNKNOWN_TICKET.
+   * Counts or changes one slice of the items that match a filter. Repeat it with `next` as its
+   * cursor. If a primary fails meanwhile, `counts` may lack the items of one slice. Refusals:
+   * UNKNOWN_DEMAND, INVALID_ARGUMENT, UNKNOWN_TICKET, DRAINING, QUEUE_AWAY.
    */
-  deadItems(
-    demand: string,
-    action: "redrive" | "discard",
-    query: DeadItemsQuery,
-    scope: QueueScope,
-  ): Promise<Result<DeadItemsResult>>;
+  bulk(demand: string, bulk: Bulk, scope: QueueScope): Promise<Result<BulkResult>>;
+  /** Refusals: UNKNOWN_DEMAND, QUEUE_AWAY, and INVALID_ARGUMENT for lifting `spec.paused`. */
+  setPaused(demand: string, isPaused: boolean, scope: QueueScope): Promise<Result<PauseResult>>;
+  /**
+   * Reads or extends a batch (../items/batches.ts). The caller must have checked the requests of a
+   * page against the Demand's current contract. Refusals: UNKNOWN_DEMAND, INVALID_ARGUMENT,
+   * PAYLOAD_TOO_LARGE, QUEUE_FULL, STORAGE_FULL, DRAINING, QUEUE_AWAY.
+   */
+  batch(demand: string, call: BatchCall): Promise<Result<Batch>>;
   /**
    * Ends holds that workers have set. Refusals: UNKNOWN_DEMAND, QUEUE_AWAY.
    * @param fairnessKey is empty for the items without one. If undefined, all holds end.
@@ -260,7 +247,7 @@ export interface ProviderService {
   /**
    * Resolves once the Demand has recorded the settlement. The caller must have checked a result
    * against the Capability's current contract. Refusals: STALE_LEASE, UNKNOWN_LEASE,
-   * INVALID_PAYLOAD.
+   * INVALID_PAYLOAD, and for a checkpoint PAYLOAD_TOO_LARGE and QUEUE_FULL.
    */
   settle(lease: string, settlement: Settlement): Promise<Result<SettlementResult>>;
   /**

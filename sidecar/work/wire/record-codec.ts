@@ -8,6 +8,7 @@ import {
   type RunningLease,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { maxKeyLength } from "../../../runtime/pure/item-key.ts";
+import { batchLimits } from "../core/batch-id.ts";
 import { countErrorChars } from "../items/item-attempts.ts";
 import { largestPayloadBytes, maxErrorChars } from "../core/limits.ts";
 import { isTicket } from "../core/ticket.ts";
@@ -57,8 +58,23 @@ export function isValidRecord({ sequence, item }: QueueRecord): boolean {
  */
 function canBeForwarded(item: Item): boolean {
   const { ticket, state, digest, traceparent, submitter, orderingKey, idempotencyKey } = item;
-  const strings = [state, digest, traceparent, item.producerId, item.worker, item.schedule];
-  const keys = [submitter, orderingKey, idempotencyKey, item.fairnessKey, item.uniqueKey];
+  const strings = [
+    state,
+    digest,
+    traceparent,
+    item.producerId,
+    item.worker,
+    item.schedule,
+    item.kind,
+  ];
+  const keys = [
+    submitter,
+    orderingKey,
+    idempotencyKey,
+    item.fairnessKey,
+    item.uniqueKey,
+    item.batch,
+  ];
   const { kind } = item.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (
@@ -68,7 +84,9 @@ function canBeForwarded(item: Item): boolean {
     // A character may be a surrogate pair.
     keys.every((key = "") => key.length <= 2 * maxKeyLength) &&
     countErrorChars(item) <= maxErrorChars &&
-    Math.max(item.request.length, resultBytes) <= largestPayloadBytes
+    (item.batchState?.cursor?.length ?? 0) <= batchLimits.cursorLength &&
+    Math.max(item.request.length + (item.checkpoint?.data.length ?? 0), resultBytes) <=
+      largestPayloadBytes
   );
 }
 
@@ -87,6 +105,7 @@ function isValidItem(item: Item): boolean {
     isTime(item.rewoundFromEpochMs ?? 0) &&
     (item.debounce === undefined || isValidDebounce(item.debounce)) &&
     isTime(item.endedMsAgo ?? 0) &&
+    isTime(item.checkpoint?.savedMsAgo ?? 0) &&
     isCounter(item.outcomeNumber ?? 0) &&
     (item.lease === undefined || isValidLease(item.lease)) &&
     Number.isSafeInteger(item.skippedTimes ?? 0) &&
@@ -105,6 +124,7 @@ export function isValidInfo(item: ItemInfo): boolean {
   return (
     isTicket(item.ticket) &&
     isTime(item.createdMsAgo) &&
+    isCounter(item.sequence ?? 0) &&
     isTime(progress?.reportedMsAgo ?? 0) &&
     countErrorChars({ errors, outcome }) <= maxErrorChars &&
     (details === undefined ||

@@ -144,6 +144,8 @@ function validateToProvider(message: ToProvider): string | undefined {
     case "incompatible":
     case "cancel":
       return tooLong("reason", kind.value.reason, workMessageLimits.sentenceLength);
+    case "saved":
+      return tooLong("detail", kind.value.detail, workMessageLimits.sentenceLength);
     default:
       return undefined;
   }

@@ -5,11 +5,11 @@
  * **States.** An add is *pending* from its arrival until its `added` or `refused` has been sent.
  * After `added` its ticket is *open*, until the outcome is queued (open-tickets.ts). The ticket of
  * an add `without_outcome` is forgotten at once. After a half-close, the stream ends when no add or
- * lookup is pending and no ticket is open.
+ * call is pending and no ticket is open.
  *
  * **Flow control.** A window limits the pending adds, so the sidecar can always read: a full queue
  * holds up adds, but never a `cancel` behind them. The window also limits how much the sidecar
- * buffers for a program that does not read. Lookups have a limit of their own, so that a full queue
+ * buffers for a program that does not read. Calls have a limit of their own, so that a full queue
  * does not hold them up.
  *
  * **Invariants.** Each add or watch gets one response. Each open ticket gets one outcome, on this
@@ -29,16 +29,13 @@
  */
 import {
   type Add,
-  type LookedUp,
-  type Lookup,
+  type Call,
   type OpenProducer,
-  type Outcome,
   type ProduceCommand,
   type ProduceEvent,
 } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Timers } from "../../../../runtime/index.ts";
 import { validateKey } from "../../../../runtime/pure/item-key.ts";
-import { validTraceparent } from "../../../../runtime/pure/trace-context.ts";
 import { CommandWindow } from "../../../http/grpc/command-window.ts";
 import {
   type OpenStreamHandler,
@@ -50,10 +47,11 @@ import type { ServerStream, StreamHandler } from "../../../http/grpc/stream.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { type Refusal, refusal, type Result } from "../../../refusals/refusal.ts";
 import type { AddOptions, ItemInfo, WorkService } from "../../service/work-service.ts";
-import { parseTicket } from "../../core/ticket.ts";
+import { optionsOfAdd } from "../../queue/item-validation.ts";
 import { resultOf } from "../../service/item-pages.ts";
 import { smallResultBytes } from "../../host/worker-backpressure.ts";
 import { OpenTickets } from "./open-tickets.ts";
+import { outcomeBytes, outcomeOf, ProducerCalls } from "./producer-calls.ts";
 import { ProgramContract } from "./program-contract.ts";
 
 /** The open stream of each named producer, by Demand and name. All listeners share one map. */
@@ -87,12 +85,13 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   readonly #open: OpenProducer;
   readonly #contract: ProgramContract;
   readonly #tickets: OpenTickets;
+  readonly #calls: ProducerCalls;
   /** Aborting these withdraws the adds that may be waiting for capacity. */
   readonly #waiting = new Set<AbortController>();
   /** The queued events with large results. */
   readonly #unread = new Map<ProduceEvent, ItemInfo>();
   readonly #window = new CommandWindow();
-  #pendingLookups = 0;
+  #pendingCalls = 0;
   #isHalfClosed = false;
   #isClosed = false;
 
@@ -101,6 +100,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     this.#context = context;
     this.#open = open;
     this.#contract = new ProgramContract(context.work, "demand", open.demand, open.contract);
+    this.#calls = new ProducerCalls(context.work, open.demand, this.#contract);
     this.#tickets = new OpenTickets({
       ...context,
       stream,
@@ -145,8 +145,8 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
         // The item's outcome shows whether the cancel came in time.
         void this.#tickets.cancel(kind.value);
         return undefined;
-      case "lookup":
-        return this.#lookUp(kind.value);
+      case "call":
+        return this.#call(kind.value);
       case "acknowledge":
         this.#context.work.acknowledge(this.#open.demand, kind.value);
         return undefined;
@@ -160,7 +160,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     for (const event of events) {
       if (event.kind.case === "added" || event.kind.case === "refused")
         this.#window.releaseCommand();
-      else if (event.kind.case === "lookedUp") this.#pendingLookups -= 1;
+      else if (event.kind.case === "called") this.#pendingCalls -= 1;
       else if (this.#unread.size > 0) this.#markRead(event);
     }
     this.#tickets.resume();
@@ -248,16 +248,8 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
 
   #optionsOf(add: Add): AddOptions {
     const { producerId, name } = this.#open;
-    return {
-      idempotencyKey: add.idempotencyKey,
-      orderingKey: add.orderingKey,
-      fairnessKey: add.fairnessKey,
-      uniqueKey: add.uniqueKey,
-      priority: add.priority,
-      delayMs: numberOf(add.delayMs),
-      runAtEpochMs: numberOf(add.runAtEpochMs),
-      deadlineMs: numberOf(add.deadlineMs),
-      traceparent: add.traceparent === undefined ? undefined : validTraceparent(add.traceparent),
+    // A spread would double the cost of this function.
+    return Object.assign(optionsOfAdd(add), {
       submitter: name || undefined,
       withoutOutcome: add.withoutOutcome,
       origin:
@@ -269,7 +261,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
               confirmedThrough: Number(add.confirmedThrough),
               isRepeat: add.repeat,
             },
-    };
+    });
   }
 
   #sendAdded(number: bigint, ticket: string): void {
@@ -278,33 +270,19 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
 
   #watch(number: bigint, ticket: string): undefined {
     this.#sendAdded(number, ticket);
-    const foreign = this.#refuseForeign(ticket);
+    const foreign = this.#calls.refuseForeign(ticket);
     if (foreign === undefined) this.#tickets.add(number, ticket, true);
     else this.#sendOutcome(number, ticket, foreign);
     return undefined;
   }
 
-  /** The program would decode the result of another Demand with the wrong contract. */
-  #refuseForeign(ticket: string): Result<never> | undefined {
-    const { demand } = this.#open;
-    if ((parseTicket(ticket)?.demand ?? demand) === demand) return undefined;
-    return refusal("UNKNOWN_TICKET", `The Demand ${demand} has no item with this ticket.`);
-  }
-
-  #lookUp({ number, ticket, cancel }: Lookup): Refusal | undefined {
-    this.#pendingLookups += 1;
-    if (this.#pendingLookups > apiLimits.pendingLookups) return tooManyLookups;
-    const { work } = this.#context;
-    const response =
-      this.#refuseForeign(ticket) ?? (cancel ? work.cancel(ticket) : work.item(ticket));
-    void Promise.resolve(response).then((found) => {
+  #call(call: Call): Refusal | undefined {
+    this.#pendingCalls += 1;
+    if (this.#pendingCalls > apiLimits.pendingCalls) return tooManyCalls;
+    void this.#calls.respond(call.kind).then(({ kind, sizeBytes }) => {
       if (this.#isClosed) return;
-      const value = {
-        $typeName: "spillway.app.v1.LookedUp",
-        number,
-        kind: statusOf(found),
-      } as const;
-      this.#send({ case: "lookedUp", value }, outcomeBytes(found));
+      const value = { $typeName: "spillway.app.v1.Called", number: call.number, kind } as const;
+      this.#send({ case: "called", value }, sizeBytes);
     });
     return undefined;
   }
@@ -332,7 +310,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   }
 
   #endIfDone(): void {
-    const isIdle = this.#window.isEmpty && this.#tickets.size + this.#pendingLookups === 0;
+    const isIdle = this.#window.isEmpty && this.#tickets.size + this.#pendingCalls === 0;
     if (this.#isHalfClosed && isIdle) this.#stream.end();
   }
 }
@@ -346,56 +324,7 @@ const invalidTicket: Refusal = {
   detail: "The ticket of a watch is too long. Send the ticket of `added`.",
 };
 
-const tooManyLookups: Refusal = {
+const tooManyCalls: Refusal = {
   code: "TOO_MANY_WAITERS",
-  detail: `More than ${apiLimits.pendingLookups} lookups are pending. Read their responses first.`,
+  detail: `More than ${apiLimits.pendingCalls} calls are pending. Read their responses first.`,
 };
-
-function statusOf(found: Result<ItemInfo>): LookedUp["kind"] {
-  if (!found.ok) return { case: "refusal", value: refusalMessage(found.refusal) };
-  const { ticket, state, acquired, failed, progress, outcome } = found.value;
-  const value = {
-    $typeName: "spillway.app.v1.ItemStatus",
-    state,
-    attempts: acquired,
-    failedAttempts: failed,
-    progress: progress?.text,
-    outcome: outcome && outcomeOf(0n, ticket, found),
-  } as const;
-  return { case: "item", value };
-}
-
-function outcomeOf(number: bigint, ticket: string, found: Result<ItemInfo>): Outcome {
-  const item = found.ok ? found.value : undefined;
-  return {
-    $typeName: "spillway.app.v1.Outcome",
-    number,
-    ticket,
-    run: item?.outcome?.run ?? 1,
-    provider: item?.provider ?? "",
-    kind: kindOf(found),
-  };
-}
-
-function outcomeBytes(found: Result<ItemInfo>): number {
-  const outcome = found.ok ? found.value.outcome : undefined;
-  if (outcome?.kind === "result") return outcome.result.length;
-  return outcome?.kind === "error" ? 3 * (outcome.error.message + outcome.error.details).length : 0;
-}
-
-function kindOf(found: Result<ItemInfo>): Outcome["kind"] {
-  if (!found.ok) return { case: "system", value: refusalMessage(found.refusal) };
-  const { outcome } = found.value;
-  if (outcome === undefined) return { case: undefined };
-  if (outcome.kind === "result") return { case: "result", value: outcome.result };
-  return outcome.kind === "error"
-    ? { case: "error", value: { $typeName: "spillway.app.v1.ApplicationError", ...outcome.error } }
-    : {
-        case: "system",
-        value: { $typeName: "spillway.app.v1.Refusal", ...outcome.system, retryAfterMs: 0 },
-      };
-}
-
-function numberOf(value: bigint | undefined): number | undefined {
-  return value === undefined ? undefined : Number(value);
-}

@@ -26,11 +26,13 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   type ApplicationError,
   type OpenWorker,
+  type Save,
   type Settle,
   type WorkCommand,
   type WorkEvent,
   WorkEventSchema,
 } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { ReleaseCause } from "../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Timers } from "../../../../runtime/index.ts";
 import {
   type OpenStreamHandler,
@@ -71,6 +73,7 @@ interface Delivery {
   readonly ticket: string;
   unsubscribe: Unsubscribe | undefined;
   isCancelled: boolean;
+  isSaving?: boolean;
 }
 
 /** Creates the handler of a `Work` stream. */
@@ -148,6 +151,8 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
         return undefined;
       case "settle":
         return this.#settle(kind.value);
+      case "save":
+        return this.#save(kind.value);
       case "heartbeat": {
         const lease = this.#deliveries.get(Number(kind.value.delivery))?.lease;
         const progress = kind.value.progress?.slice(0, apiLimits.progressLength).toWellFormed();
@@ -244,11 +249,18 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
         deadlineMs,
         traceparent,
         holds: item.holds ?? 0,
+        kind: item.kind,
+        batch: item.batch,
+        checkpoint: item.checkpoint,
+        generation: item.generation ?? 0,
         isLastAttempt: item.isLastAttempt ?? false,
         scheduledEpochMs: scheduledEpochMs === undefined ? undefined : BigInt(scheduledEpochMs),
       } as const;
       const kind = { case: "item", value } as const;
-      this.#stream.send({ $typeName: "spillway.app.v1.WorkEvent", kind }, request.length);
+      this.#stream.send(
+        { $typeName: "spillway.app.v1.WorkEvent", kind },
+        request.length + (item.checkpoint?.length ?? 0),
+      );
       delivery.unsubscribe = this.#work.onLeaseEnded(lease, (reason) => {
         delivery.isCancelled = true;
         this.#send({ case: "cancellation", value: { delivery: id, reason } });
@@ -268,6 +280,25 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     });
   }
 
+  #save({ delivery: id, checkpoint }: Save): Refusal | undefined {
+    const delivery = this.#deliveries.get(Number(id));
+    if (delivery === undefined || delivery.isSaving === true) {
+      const detail =
+        `No delivery ${id} is open on this stream, or its last save has no response yet. Wait ` +
+        "for `saved`, and save nothing after `settle`.";
+      return { code: "INVALID_ARGUMENT", detail };
+    }
+    delivery.isSaving = true;
+    // A view would retain the whole message.
+    const action = { kind: "save", checkpoint: new Uint8Array(checkpoint) } as const;
+    void this.#work.settle(delivery.lease, action).then((saved) => {
+      delivery.isSaving = false;
+      const refusal = saved.ok ? undefined : refusalMessage(saved.refusal);
+      this.#send({ case: "saved", value: { delivery: id, refusal } });
+    });
+    return undefined;
+  }
+
   #settle({ delivery: id, kind }: Settle): Refusal | undefined {
     const delivery = this.#deliveries.get(Number(id));
     if (delivery === undefined || kind.case === undefined) {
@@ -281,7 +312,13 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     if (kind.case === "complete") this.#complete(delivery, kind.value);
     else if (kind.case === "release")
       this.#submit(delivery, { kind: "release", reason: kind.value });
-    else if (kind.case === "reject") {
+    else if (kind.case === "sleep") {
+      const { delayMs, hasOnlyLooked } = kind.value;
+      const cause = hasOnlyLooked ? ReleaseCause.LOOK : ReleaseCause.SLEEP;
+      this.#submit(delivery, { kind: "release", reason: "", delayMs, cause });
+    } else if (kind.case === "unknownKind") {
+      this.#submit(delivery, { kind: "release", reason: "", cause: ReleaseCause.UNKNOWN_KIND });
+    } else if (kind.case === "reject") {
       this.#submit(delivery, { kind: "reject", error: errorOf(kind.value, false) });
     } else {
       const { error, delayMs, holdKeyMs } = kind.value;

@@ -4,7 +4,7 @@ import type { DemandReport } from "../../../reports/demand-report.ts";
 import type { StreamingContext, WorkContext } from "./work-context.ts";
 import { OutcomeFeed } from "./outcome-feed.ts";
 import { limitNames } from "../../items/limiter.ts";
-import { resultOf } from "../../service/item-pages.ts";
+import { cursorAfter, listedBytes } from "../../service/item-pages.ts";
 import { encodeItemJson } from "./item-json.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { paginate, type PageQuery } from "../../../http/bodies/page.ts";
@@ -281,12 +281,12 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
       const { limit = apiLimits.defaultPageItems, cursor, state } = request.query;
       const found = await context.node.work.items(request.params.demand, {
         limit,
-        state,
-        after: cursor,
+        filter: { state },
+        cursor,
       });
       if (!found.ok) return sendProblem(reply, found.refusal);
       const page = found.value;
-      const resultBytes = page.items.reduce((sum, item) => sum + resultOf(item).length, 0);
+      const resultBytes = page.items.reduce((sum, item) => sum + listedBytes(item), 0);
       void reply.type(`${jsonMediaType}; charset=utf-8`);
       return sendWithinBudget(reply, context, resultBytes, (maxBytes) =>
         encodePage(page, context, Math.min(maxBytes, apiLimits.pageJsonBytes)),
@@ -312,7 +312,8 @@ function encodePage(
     chunks.push(text);
     bytes += text.length;
   }
-  const next = more || chunks.length < items.length ? items[chunks.length - 1]?.ticket : undefined;
+  const last = more || chunks.length < items.length ? items[chunks.length - 1] : undefined;
+  const next = last && cursorAfter(last);
   const rest = JSON.stringify({ next, pod });
   const comma = Buffer.from(",");
   return Buffer.concat([

@@ -31,7 +31,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/app/v1/work.proto.
  */
 export const file_spillway_app_v1_work: GenFile = /*@__PURE__*/
-  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSJzChBBcHBsaWNhdGlvbkVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCglyZXRyeWFibGUYAyABKAgSDwoHZGV0YWlscxgEIAEoCRISCgVzdGFjaxgFIAEoCUgAiAEBQggKBl9zdGFjayJDCg5Qcm9kdWNlUmVxdWVzdBIxCghjb21tYW5kcxgBIAMoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlQ29tbWFuZCLpAQoOUHJvZHVjZUNvbW1hbmQSLQoEb3BlbhgBIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5PcGVuUHJvZHVjZXJIABIjCgNhZGQYAiABKAsyFC5zcGlsbHdheS5hcHAudjEuQWRkSAASJwoFd2F0Y2gYAyABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIABIQCgZjYW5jZWwYBCABKAlIABIVCgthY2tub3dsZWRnZRgFIAEoCUgAEikKBmxvb2t1cBgGIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5Mb29rdXBIAEIGCgRraW5kIm4KDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkSDAoEbmFtZRgEIAEoCSLqAwoDQWRkEg4KBm51bWJlchgBIAEoBBIPCgdyZXF1ZXN0GAIgASgMEg4KBnJlcGVhdBgDIAEoCBIZChFjb25maXJtZWRfdGhyb3VnaBgEIAEoBBIcCg9pZGVtcG90ZW5jeV9rZXkYBSABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYBiABKAlIAYgBARIVCghwcmlvcml0eRgHIAEoDUgCiAEBEhUKCGRlbGF5X21zGAggASgESAOIAQESGAoLZGVhZGxpbmVfbXMYCSABKARIBIgBARIYCgt0cmFjZXBhcmVudBgKIAEoCUgFiAEBEhkKDGZhaXJuZXNzX2tleRgLIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYDCABKAlIB4gBARIcCg9ydW5fYXRfZXBvY2hfbXMYDSABKARICIgBARIXCg93aXRob3V0X291dGNvbWUYDiABKAhCEgoQX2lkZW1wb3RlbmN5X2tleUIPCg1fb3JkZXJpbmdfa2V5QgsKCV9wcmlvcml0eUILCglfZGVsYXlfbXNCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIPCg1fZmFpcm5lc3Nfa2V5Qg0KC191bmlxdWVfa2V5QhIKEF9ydW5fYXRfZXBvY2hfbXMiJwoFV2F0Y2gSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCSI4CgZMb29rdXASDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCRIOCgZjYW5jZWwYAyABKAgifAoITG9va2VkVXASDgoGbnVtYmVyGAEgASgEEisKBGl0ZW0YAiABKAsyGy5zcGlsbHdheS5hcHAudjEuSXRlbVN0YXR1c0gAEisKB3JlZnVzYWwYAyABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAQgYKBGtpbmQilQEKCkl0ZW1TdGF0dXMSDQoFc3RhdGUYASABKAkSEAoIYXR0ZW1wdHMYAiABKA0SFwoPZmFpbGVkX2F0dGVtcHRzGAMgASgNEhUKCHByb2dyZXNzGAQgASgJSACIAQESKQoHb3V0Y29tZRgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lQgsKCV9wcm9ncmVzcyJACg9Qcm9kdWNlUmVzcG9uc2USLQoGZXZlbnRzGAEgAygLMh0uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VFdmVudCL/AQoMUHJvZHVjZUV2ZW50EjEKBm9wZW5lZBgBIAEoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlck9wZW5lZEgAEicKBWFkZGVkGAIgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkFkZGVkSAASLgoHcmVmdXNlZBgDIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5BZGRSZWZ1c2VkSAASKwoHb3V0Y29tZRgEIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lSAASLgoJbG9va2VkX3VwGAUgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkxvb2tlZFVwSABCBgoEa2luZCI/Cg5Qcm9kdWNlck9wZW5lZBIXCg93aW5kb3dfY29tbWFuZHMYASABKA0SFAoMd2luZG93X2J5dGVzGAIgASgNIicKBUFkZGVkEg4KBm51bWJlchgBIAEoBBIOCgZ0aWNrZXQYAiABKAkiRwoKQWRkUmVmdXNlZBIOCgZudW1iZXIYASABKAQSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIsIBCgdPdXRjb21lEg4KBm51bWJlchgBIAEoBBIOCgZ0aWNrZXQYAiABKAkSCwoDcnVuGAMgASgNEhAKCHByb3ZpZGVyGAQgASgJEhAKBnJlc3VsdBgFIAEoDEgAEjIKBWVycm9yGAYgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIqCgZzeXN0ZW0YByABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAQgYKBGtpbmQiPQoLV29ya1JlcXVlc3QSLgoIY29tbWFuZHMYASADKAsyHC5zcGlsbHdheS5hcHAudjEuV29ya0NvbW1hbmQi2QEKC1dvcmtDb21tYW5kEisKBG9wZW4YASABKAsyGy5zcGlsbHdheS5hcHAudjEuT3BlbldvcmtlckgAEhAKBmNyZWRpdBgCIAEoDUgAEikKBnNldHRsZRgDIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5TZXR0bGVIABIvCgloZWFydGJlYXQYBCABKAsyGi5zcGlsbHdheS5hcHAudjEuSGVhcnRiZWF0SAASJwoFZHJhaW4YBSABKAsyFi5zcGlsbHdheS5hcHAudjEuRHJhaW5IAEIGCgRraW5kIk0KCk9wZW5Xb3JrZXISEgoKY2FwYWJpbGl0eRgBIAEoCRIrCghjb250cmFjdBgCIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5Db250cmFjdCKlAQoGU2V0dGxlEhAKCGRlbGl2ZXJ5GAEgASgEEhIKCGNvbXBsZXRlGAIgASgMSAASJQoEZmFpbBgDIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5GYWlsSAASMwoGcmVqZWN0GAQgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIRCgdyZWxlYXNlGAUgASgJSABCBgoEa2luZCKGAQoERmFpbBIwCgVlcnJvchgBIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9yEhUKCGRlbGF5X21zGAIgASgNSACIAQESGAoLaG9sZF9rZXlfbXMYAyABKA1IAYgBAUILCglfZGVsYXlfbXNCDgoMX2hvbGRfa2V5X21zIkEKCUhlYXJ0YmVhdBIQCghkZWxpdmVyeRgBIAEoBBIVCghwcm9ncmVzcxgCIAEoCUgAiAEBQgsKCV9wcm9ncmVzcyIHCgVEcmFpbiI6CgxXb3JrUmVzcG9uc2USKgoGZXZlbnRzGAEgAygLMhouc3BpbGx3YXkuYXBwLnYxLldvcmtFdmVudCLIAgoJV29ya0V2ZW50Ei8KBm9wZW5lZBgBIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5Xb3JrZXJPcGVuZWRIABIlCgRpdGVtGAIgASgLMhUuc3BpbGx3YXkuYXBwLnYxLkl0ZW1IABI1CgxjYW5jZWxsYXRpb24YAyABKAsyHS5zcGlsbHdheS5hcHAudjEuQ2FuY2VsbGF0aW9uSAASMQoHcmVmdXNlZBgEIAEoCzIeLnNwaWxsd2F5LmFwcC52MS5TZXR0bGVSZWZ1c2VkSAASLQoJc3VzcGVuZGVkGAUgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIABIrCgdkcmFpbmVkGAYgASgLMhguc3BpbGx3YXkuYXBwLnYxLkRyYWluZWRIABIVCgtjb25jdXJyZW5jeRgHIAEoDUgAQgYKBGtpbmQiIwoMV29ya2VyT3BlbmVkEhMKC2NvbmN1cnJlbmN5GAEgASgNIv4BCgRJdGVtEhAKCGRlbGl2ZXJ5GAEgASgEEg4KBnRpY2tldBgCIAEoCRIPCgdhdHRlbXB0GAMgASgNEg8KB3JlcXVlc3QYBCABKAwSGAoLZGVhZGxpbmVfbXMYBSABKA1IAIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgBiAEBEg0KBWhvbGRzGAcgASgNEh8KEnNjaGVkdWxlZF9lcG9jaF9tcxgIIAEoBEgCiAEBEhcKD2lzX2xhc3RfYXR0ZW1wdBgJIAEoCEIOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50QhUKE19zY2hlZHVsZWRfZXBvY2hfbXMiMAoMQ2FuY2VsbGF0aW9uEhAKCGRlbGl2ZXJ5GAEgASgEEg4KBnJlYXNvbhgCIAEoCSJKCg1TZXR0bGVSZWZ1c2VkEg4KBnRpY2tldBgBIAEoCRIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwiCQoHRHJhaW5lZDKoAQoLV29ya1NlcnZpY2USUAoHUHJvZHVjZRIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlUmVxdWVzdBogLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlUmVzcG9uc2UoATABEkcKBFdvcmsSHC5zcGlsbHdheS5hcHAudjEuV29ya1JlcXVlc3QaHS5zcGlsbHdheS5hcHAudjEuV29ya1Jlc3BvbnNlKAEwAWIGcHJvdG8z", [file_spillway_app_v1_refusal]);
+  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSJzChBBcHBsaWNhdGlvbkVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCglyZXRyeWFibGUYAyABKAgSDwoHZGV0YWlscxgEIAEoCRISCgVzdGFjaxgFIAEoCUgAiAEBQggKBl9zdGFjayJDCg5Qcm9kdWNlUmVxdWVzdBIxCghjb21tYW5kcxgBIAMoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlQ29tbWFuZCLlAQoOUHJvZHVjZUNvbW1hbmQSLQoEb3BlbhgBIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5PcGVuUHJvZHVjZXJIABIjCgNhZGQYAiABKAsyFC5zcGlsbHdheS5hcHAudjEuQWRkSAASJwoFd2F0Y2gYAyABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIABIQCgZjYW5jZWwYBCABKAlIABIVCgthY2tub3dsZWRnZRgFIAEoCUgAEiUKBGNhbGwYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuQ2FsbEgAQgYKBGtpbmQibgoMT3BlblByb2R1Y2VyEg4KBmRlbWFuZBgBIAEoCRIrCghjb250cmFjdBgCIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5Db250cmFjdBITCgtwcm9kdWNlcl9pZBgDIAEoCRIMCgRuYW1lGAQgASgJIskECgNBZGQSDgoGbnVtYmVyGAEgASgEEg8KB3JlcXVlc3QYAiABKAwSDgoGcmVwZWF0GAMgASgIEhkKEWNvbmZpcm1lZF90aHJvdWdoGAQgASgEEhwKD2lkZW1wb3RlbmN5X2tleRgFIAEoCUgAiAEBEhkKDG9yZGVyaW5nX2tleRgGIAEoCUgBiAEBEhUKCHByaW9yaXR5GAcgASgNSAKIAQESFQoIZGVsYXlfbXMYCCABKARIA4gBARIYCgtkZWFkbGluZV9tcxgJIAEoBEgEiAEBEhgKC3RyYWNlcGFyZW50GAogASgJSAWIAQESGQoMZmFpcm5lc3Nfa2V5GAsgASgJSAaIAQESFwoKdW5pcXVlX2tleRgMIAEoCUgHiAEBEhwKD3J1bl9hdF9lcG9jaF9tcxgNIAEoBEgIiAEBEhcKD3dpdGhvdXRfb3V0Y29tZRgOIAEoCBIRCgRraW5kGA8gASgJSAmIAQESGQoMbWF4X2F0dGVtcHRzGBAgASgNSAqIAQESFQoNa2VlcF9leGlzdGluZxgRIAEoCEISChBfaWRlbXBvdGVuY3lfa2V5Qg8KDV9vcmRlcmluZ19rZXlCCwoJX3ByaW9yaXR5QgsKCV9kZWxheV9tc0IOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50Qg8KDV9mYWlybmVzc19rZXlCDQoLX3VuaXF1ZV9rZXlCEgoQX3J1bl9hdF9lcG9jaF9tc0IHCgVfa2luZEIPCg1fbWF4X2F0dGVtcHRzIicKBVdhdGNoEg4KBm51bWJlchgBIAEoBBIOCgZ0aWNrZXQYAiABKAki2AEKBENhbGwSDgoGbnVtYmVyGAEgASgEEhAKBmxvb2t1cBgCIAEoCUgAEhAKBmNhbmNlbBgDIAEoCUgAEioKBGxpc3QYBCABKAsyGi5zcGlsbHdheS5hcHAudjEuTGlzdEl0ZW1zSAASJQoEYnVsaxgFIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5CdWxrSAASFAoKc2V0X3BhdXNlZBgGIAEoCEgAEisKBWJhdGNoGAcgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJhdGNoQ2FsbEgAQgYKBGtpbmQikgIKBkNhbGxlZBIOCgZudW1iZXIYASABKAQSKwoEaXRlbRgCIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5JdGVtU3RhdHVzSAASKwoHcmVmdXNhbBgDIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKQoEcGFnZRgEIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5JdGVtUGFnZUgAEisKBXNsaWNlGAUgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJ1bGtTbGljZUgAEhUKC2hhc19jaGFuZ2VkGAYgASgISAASJwoFYmF0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuQmF0Y2hIAEIGCgRraW5kIsYCCgpJdGVtU3RhdHVzEg0KBXN0YXRlGAEgASgJEhAKCGF0dGVtcHRzGAIgASgNEhcKD2ZhaWxlZF9hdHRlbXB0cxgDIAEoDRIVCghwcm9ncmVzcxgEIAEoCUgAiAEBEikKB291dGNvbWUYBSABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZRIOCgZ0aWNrZXQYBiABKAkSEQoEa2luZBgHIAEoCUgBiAEBEhIKBWJhdGNoGAggASgJSAKIAQESGAoQY3JlYXRlZF9lcG9jaF9tcxgJIAEoARIUCgdyZXF1ZXN0GAogASgMSAOIAQESKQoHZmFpbHVyZRgLIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsQgsKCV9wcm9ncmVzc0IHCgVfa2luZEIICgZfYmF0Y2hCCgoIX3JlcXVlc3Qi6wEKCkl0ZW1GaWx0ZXISEgoFc3RhdGUYASABKAlIAIgBARIRCgRraW5kGAIgASgJSAGIAQESEgoFYmF0Y2gYAyABKAlIAogBARIZCgxmYWlybmVzc19rZXkYBCABKAlIA4gBARIRCgRjb2RlGAUgASgJSASIAQESGgoNb2xkZXJfdGhhbl9tcxgGIAEoAUgFiAEBEg8KB3RpY2tldHMYByADKAlCCAoGX3N0YXRlQgcKBV9raW5kQggKBl9iYXRjaEIPCg1fZmFpcm5lc3Nfa2V5QgcKBV9jb2RlQhAKDl9vbGRlcl90aGFuX21zImcKCUxpc3RJdGVtcxIrCgZmaWx0ZXIYASABKAsyGy5zcGlsbHdheS5hcHAudjEuSXRlbUZpbHRlchINCgVsaW1pdBgCIAEoDRITCgZjdXJzb3IYAyABKAlIAIgBAUIJCgdfY3Vyc29yIlIKCEl0ZW1QYWdlEioKBWl0ZW1zGAEgAygLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1TdGF0dXMSEQoEbmV4dBgCIAEoCUgAiAEBQgcKBV9uZXh0Ip8BCgRCdWxrEg4KBmFjdGlvbhgBIAEoCRIrCgZmaWx0ZXIYAiABKAsyGy5zcGlsbHdheS5hcHAudjEuSXRlbUZpbHRlchILCgNhbGwYAyABKAgSEgoFbGltaXQYBCABKA1IAIgBARITCgZjdXJzb3IYBSABKAlIAYgBARIPCgdyZXN0YXJ0GAYgASgIQggKBl9saW1pdEIJCgdfY3Vyc29yInYKCUJ1bGtTbGljZRIrCgZjb3VudHMYASABKAsyGy5zcGlsbHdheS5hcHAudjEuSXRlbUNvdW50cxIPCgdza2lwcGVkGAIgASgNEg8KB2lzX2Z1bGwYAyABKAgSEQoEbmV4dBgEIAEoCUgAiAEBQgcKBV9uZXh0InwKCkl0ZW1Db3VudHMSDQoFcmVhZHkYASABKA0SDgoGbGVhc2VkGAIgASgNEg8KB2RlbGF5ZWQYAyABKA0SDAoEZG9uZRgEIAEoDRIMCgRkZWFkGAUgASgNEhEKCWNhbmNlbGxlZBgGIAEoDRIPCgdleHBpcmVkGAcgASgNIlMKCUJhdGNoQ2FsbBIKCgJpZBgBIAEoCRIoCgRwYWdlGAIgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJhdGNoUGFnZRIQCghpc19zYXZlZBgDIAEoCCJcCglCYXRjaFBhZ2USDgoGbnVtYmVyGAEgASgNEiMKBWl0ZW1zGAIgAygLMhQuc3BpbGx3YXkuYXBwLnYxLkFkZBIRCgRuZXh0GAMgASgJSACIAQFCBwoFX25leHQi4QEKBUJhdGNoEhAKCGlzX2tub3duGAEgASgIEg0KBXBhZ2VzGAIgASgNEhMKBmN1cnNvchgDIAEoCUgAiAEBEhEKCWlzX3NlYWxlZBgEIAEoCBIVCg13YXNfY2FuY2VsbGVkGAUgASgIEg0KBWFkZGVkGAYgASgNEgwKBG9wZW4YByABKA0SDAoEZG9uZRgIIAEoDRIMCgRkZWFkGAkgASgNEhEKCWNhbmNlbGxlZBgKIAEoDRIPCgdleHBpcmVkGAsgASgNEhAKCGlzX3NhdmVkGAwgASgIQgkKB19jdXJzb3IiQAoPUHJvZHVjZVJlc3BvbnNlEi0KBmV2ZW50cxgBIAMoCzIdLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlRXZlbnQi+gEKDFByb2R1Y2VFdmVudBIxCgZvcGVuZWQYASABKAsyHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZXJPcGVuZWRIABInCgVhZGRlZBgCIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5BZGRlZEgAEi4KB3JlZnVzZWQYAyABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkUmVmdXNlZEgAEisKB291dGNvbWUYBCABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZUgAEikKBmNhbGxlZBgFIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5DYWxsZWRIAEIGCgRraW5kIj8KDlByb2R1Y2VyT3BlbmVkEhcKD3dpbmRvd19jb21tYW5kcxgBIAEoDRIUCgx3aW5kb3dfYnl0ZXMYAiABKA0iJwoFQWRkZWQSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCSJHCgpBZGRSZWZ1c2VkEg4KBm51bWJlchgBIAEoBBIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwiwgEKB091dGNvbWUSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCRILCgNydW4YAyABKA0SEAoIcHJvdmlkZXIYBCABKAkSEAoGcmVzdWx0GAUgASgMSAASMgoFZXJyb3IYBiABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvckgAEioKBnN5c3RlbRgHIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSABCBgoEa2luZCI9CgtXb3JrUmVxdWVzdBIuCghjb21tYW5kcxgBIAMoCzIcLnNwaWxsd2F5LmFwcC52MS5Xb3JrQ29tbWFuZCKAAgoLV29ya0NvbW1hbmQSKwoEb3BlbhgBIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5PcGVuV29ya2VySAASEAoGY3JlZGl0GAIgASgNSAASKQoGc2V0dGxlGAMgASgLMhcuc3BpbGx3YXkuYXBwLnYxLlNldHRsZUgAEi8KCWhlYXJ0YmVhdBgEIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5IZWFydGJlYXRIABInCgVkcmFpbhgFIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5EcmFpbkgAEiUKBHNhdmUYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuU2F2ZUgAQgYKBGtpbmQiTQoKT3BlbldvcmtlchISCgpjYXBhYmlsaXR5GAEgASgJEisKCGNvbnRyYWN0GAIgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkNvbnRyYWN0IuYBCgZTZXR0bGUSEAoIZGVsaXZlcnkYASABKAQSEgoIY29tcGxldGUYAiABKAxIABIlCgRmYWlsGAMgASgLMhUuc3BpbGx3YXkuYXBwLnYxLkZhaWxIABIzCgZyZWplY3QYBCABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvckgAEhEKB3JlbGVhc2UYBSABKAlIABInCgVzbGVlcBgGIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5TbGVlcEgAEhYKDHVua25vd25fa2luZBgHIAEoCEgAQgYKBGtpbmQiMgoFU2xlZXASEAoIZGVsYXlfbXMYASABKA0SFwoPaGFzX29ubHlfbG9va2VkGAIgASgIIiwKBFNhdmUSEAoIZGVsaXZlcnkYASABKAQSEgoKY2hlY2twb2ludBgCIAEoDCJECgVTYXZlZBIQCghkZWxpdmVyeRgBIAEoBBIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwihgEKBEZhaWwSMAoFZXJyb3IYASABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvchIVCghkZWxheV9tcxgCIAEoDUgAiAEBEhgKC2hvbGRfa2V5X21zGAMgASgNSAGIAQFCCwoJX2RlbGF5X21zQg4KDF9ob2xkX2tleV9tcyJBCglIZWFydGJlYXQSEAoIZGVsaXZlcnkYASABKAQSFQoIcHJvZ3Jlc3MYAiABKAlIAIgBAUILCglfcHJvZ3Jlc3MiBwoFRHJhaW4iOgoMV29ya1Jlc3BvbnNlEioKBmV2ZW50cxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Xb3JrRXZlbnQi8QIKCVdvcmtFdmVudBIvCgZvcGVuZWQYASABKAsyHS5zcGlsbHdheS5hcHAudjEuV29ya2VyT3BlbmVkSAASJQoEaXRlbRgCIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5JdGVtSAASNQoMY2FuY2VsbGF0aW9uGAMgASgLMh0uc3BpbGx3YXkuYXBwLnYxLkNhbmNlbGxhdGlvbkgAEjEKB3JlZnVzZWQYBCABKAsyHi5zcGlsbHdheS5hcHAudjEuU2V0dGxlUmVmdXNlZEgAEi0KCXN1c3BlbmRlZBgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKwoHZHJhaW5lZBgGIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5EcmFpbmVkSAASFQoLY29uY3VycmVuY3kYByABKA1IABInCgVzYXZlZBgIIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5TYXZlZEgAQgYKBGtpbmQiIwoMV29ya2VyT3BlbmVkEhMKC2NvbmN1cnJlbmN5GAEgASgNIvQCCgRJdGVtEhAKCGRlbGl2ZXJ5GAEgASgEEg4KBnRpY2tldBgCIAEoCRIPCgdhdHRlbXB0GAMgASgNEg8KB3JlcXVlc3QYBCABKAwSGAoLZGVhZGxpbmVfbXMYBSABKA1IAIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgBiAEBEg0KBWhvbGRzGAcgASgNEh8KEnNjaGVkdWxlZF9lcG9jaF9tcxgIIAEoBEgCiAEBEhcKD2lzX2xhc3RfYXR0ZW1wdBgJIAEoCBIRCgRraW5kGAogASgJSAOIAQESEgoFYmF0Y2gYCyABKAlIBIgBARIXCgpjaGVja3BvaW50GAwgASgMSAWIAQESEgoKZ2VuZXJhdGlvbhgNIAEoDUIOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50QhUKE19zY2hlZHVsZWRfZXBvY2hfbXNCBwoFX2tpbmRCCAoGX2JhdGNoQg0KC19jaGVja3BvaW50IjAKDENhbmNlbGxhdGlvbhIQCghkZWxpdmVyeRgBIAEoBBIOCgZyZWFzb24YAiABKAkiSgoNU2V0dGxlUmVmdXNlZBIOCgZ0aWNrZXQYASABKAkSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIgkKB0RyYWluZWQyqAEKC1dvcmtTZXJ2aWNlElAKB1Byb2R1Y2USHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlcXVlc3QaIC5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlc3BvbnNlKAEwARJHCgRXb3JrEhwuc3BpbGx3YXkuYXBwLnYxLldvcmtSZXF1ZXN0Gh0uc3BpbGx3YXkuYXBwLnYxLldvcmtSZXNwb25zZSgBMAFiBnByb3RvMw", [file_spillway_app_v1_refusal]);
 
 /**
  * The message types that a program was built with. The sidecar compares them with the manifest, and
@@ -188,7 +188,7 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
   } | {
     /**
      * Cancels an item whose outcome this stream awaits. The outcome shows whether that was in time.
-     * To cancel any other item, use `lookup`.
+     * To cancel any other item, use `call`.
      *
      * @generated from field: string cancel = 4;
      */
@@ -204,12 +204,12 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
     case: "acknowledge";
   } | {
     /**
-     * Reads an item, without waiting for its outcome.
+     * Reads or changes items, whichever pod has added them.
      *
-     * @generated from field: spillway.app.v1.Lookup lookup = 6;
+     * @generated from field: spillway.app.v1.Call call = 6;
      */
-    value: Lookup;
-    case: "lookup";
+    value: Call;
+    case: "call";
   } | { case: undefined; value?: undefined };
 };
 
@@ -375,6 +375,29 @@ export type Add = Message<"spillway.app.v1.Add"> & {
    * @generated from field: bool without_outcome = 14;
    */
   withoutOutcome: boolean;
+
+  /**
+   * Says which sort of work the item is. Workers get it, and filters select by it. At most 64
+   * characters: letters, digits and `_-.:/`.
+   *
+   * @generated from field: optional string kind = 15;
+   */
+  kind?: string | undefined;
+
+  /**
+   * Instead of the Demand's `retry.maxAttempts`. 1 to 100.
+   *
+   * @generated from field: optional uint32 max_attempts = 16;
+   */
+  maxAttempts?: number | undefined;
+
+  /**
+   * With `unique_key`: if an item with the key waits or runs, the add gets its ticket, and changes
+   * nothing.
+   *
+   * @generated from field: bool keep_existing = 17;
+   */
+  keepExisting: boolean;
 };
 
 /**
@@ -415,62 +438,104 @@ export const WatchSchema: GenMessage<Watch> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 6);
 
 /**
- * Reads an item of the stream's Demand, whichever pod has added it. Each lookup gets one
- * `looked_up`, in any order. At most 32 may be without it. They do not count against the window.
+ * A call about the stream's Demand. Each gets one `called`, in any order. At most 32 may be without
+ * it. They do not count against the window. Any call may be sent again after a reconnect. With
+ * `Memory` and `Disk`, `list`, `bulk` and `set_paused` cover only the queue of this pod.
  *
- * @generated from message spillway.app.v1.Lookup
+ * @generated from message spillway.app.v1.Call
  */
-export type Lookup = Message<"spillway.app.v1.Lookup"> & {
+export type Call = Message<"spillway.app.v1.Call"> & {
   /**
-   * Identifies the lookup in its event. It has nothing to do with the numbers of adds.
+   * Identifies the call in its event. It has nothing to do with the numbers of adds.
    *
    * @generated from field: uint64 number = 1;
    */
   number: bigint;
 
   /**
-   * Any text. It need not be a valid ticket.
+   * The operation.
    *
-   * @generated from field: string ticket = 2;
-   */
-  ticket: string;
-
-  /**
-   * Cancels the item first. If it had ended in another way, the refusal is `ALREADY_ENDED`.
-   *
-   * @generated from field: bool cancel = 3;
-   */
-  cancel: boolean;
-};
-
-/**
- * Describes the message spillway.app.v1.Lookup.
- * Use `create(LookupSchema)` to create a new message.
- */
-export const LookupSchema: GenMessage<Lookup> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 7);
-
-/**
- * The response to a `lookup`.
- *
- * @generated from message spillway.app.v1.LookedUp
- */
-export type LookedUp = Message<"spillway.app.v1.LookedUp"> & {
-  /**
-   * The number of the lookup.
-   *
-   * @generated from field: uint64 number = 1;
-   */
-  number: bigint;
-
-  /**
-   * The item, or why there is none.
-   *
-   * @generated from oneof spillway.app.v1.LookedUp.kind
+   * @generated from oneof spillway.app.v1.Call.kind
    */
   kind: {
     /**
-     * The item as it is now.
+     * Reads the item of a ticket, without waiting for its outcome. It may be any text.
+     *
+     * @generated from field: string lookup = 2;
+     */
+    value: string;
+    case: "lookup";
+  } | {
+    /**
+     * Cancels the item of a ticket. If it had ended in another way, the refusal is `ALREADY_ENDED`.
+     *
+     * @generated from field: string cancel = 3;
+     */
+    value: string;
+    case: "cancel";
+  } | {
+    /**
+     * Lists items.
+     *
+     * @generated from field: spillway.app.v1.ListItems list = 4;
+     */
+    value: ListItems;
+    case: "list";
+  } | {
+    /**
+     * Counts or changes the items that match a filter.
+     *
+     * @generated from field: spillway.app.v1.Bulk bulk = 5;
+     */
+    value: Bulk;
+    case: "bulk";
+  } | {
+    /**
+     * Stops the queue from granting items, or lets it go on. It cannot lift `spec.paused`.
+     *
+     * @generated from field: bool set_paused = 6;
+     */
+    value: boolean;
+    case: "setPaused";
+  } | {
+    /**
+     * Reads or extends a batch.
+     *
+     * @generated from field: spillway.app.v1.BatchCall batch = 7;
+     */
+    value: BatchCall;
+    case: "batch";
+  } | { case: undefined; value?: undefined };
+};
+
+/**
+ * Describes the message spillway.app.v1.Call.
+ * Use `create(CallSchema)` to create a new message.
+ */
+export const CallSchema: GenMessage<Call> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 7);
+
+/**
+ * The response to a `call`.
+ *
+ * @generated from message spillway.app.v1.Called
+ */
+export type Called = Message<"spillway.app.v1.Called"> & {
+  /**
+   * The number of the call.
+   *
+   * @generated from field: uint64 number = 1;
+   */
+  number: bigint;
+
+  /**
+   * The result.
+   *
+   * @generated from oneof spillway.app.v1.Called.kind
+   */
+  kind: {
+    /**
+     * For `lookup` and `cancel`: the item as it is now.
      *
      * @generated from field: spillway.app.v1.ItemStatus item = 2;
      */
@@ -484,18 +549,50 @@ export type LookedUp = Message<"spillway.app.v1.LookedUp"> & {
      */
     value: Refusal;
     case: "refusal";
+  } | {
+    /**
+     * For `list`.
+     *
+     * @generated from field: spillway.app.v1.ItemPage page = 4;
+     */
+    value: ItemPage;
+    case: "page";
+  } | {
+    /**
+     * For `bulk`.
+     *
+     * @generated from field: spillway.app.v1.BulkSlice slice = 5;
+     */
+    value: BulkSlice;
+    case: "slice";
+  } | {
+    /**
+     * For `set_paused`: whether that has changed anything.
+     *
+     * @generated from field: bool has_changed = 6;
+     */
+    value: boolean;
+    case: "hasChanged";
+  } | {
+    /**
+     * For `batch`.
+     *
+     * @generated from field: spillway.app.v1.Batch batch = 7;
+     */
+    value: Batch;
+    case: "batch";
   } | { case: undefined; value?: undefined };
 };
 
 /**
- * Describes the message spillway.app.v1.LookedUp.
- * Use `create(LookedUpSchema)` to create a new message.
+ * Describes the message spillway.app.v1.Called.
+ * Use `create(CalledSchema)` to create a new message.
  */
-export const LookedUpSchema: GenMessage<LookedUp> = /*@__PURE__*/
+export const CalledSchema: GenMessage<Called> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 8);
 
 /**
- * An item at the moment of its lookup.
+ * An item at the moment of its call.
  *
  * @generated from message spillway.app.v1.ItemStatus
  */
@@ -515,7 +612,7 @@ export type ItemStatus = Message<"spillway.app.v1.ItemStatus"> & {
   attempts: number;
 
   /**
-   * How many of them have failed.
+   * How many of them have failed since the last attempt that saved a new checkpoint.
    *
    * @generated from field: uint32 failed_attempts = 3;
    */
@@ -534,6 +631,49 @@ export type ItemStatus = Message<"spillway.app.v1.ItemStatus"> & {
    * @generated from field: spillway.app.v1.Outcome outcome = 5;
    */
   outcome?: Outcome | undefined;
+
+  /**
+   * Identifies the item.
+   *
+   * @generated from field: string ticket = 6;
+   */
+  ticket: string;
+
+  /**
+   * As in the add.
+   *
+   * @generated from field: optional string kind = 7;
+   */
+  kind?: string | undefined;
+
+  /**
+   * The id of the batch that has added it.
+   *
+   * @generated from field: optional string batch = 8;
+   */
+  batch?: string | undefined;
+
+  /**
+   * When it was added, in ms since 1970.
+   *
+   * @generated from field: double created_epoch_ms = 9;
+   */
+  createdEpochMs: number;
+
+  /**
+   * The encoded request. Only in a list, for an item that is open or dead, and in the lookup of a
+   * dead one.
+   *
+   * @generated from field: optional bytes request = 10;
+   */
+  request?: Uint8Array | undefined;
+
+  /**
+   * Only in a list: why it, or its last attempt, has failed.
+   *
+   * @generated from field: spillway.app.v1.Refusal failure = 11;
+   */
+  failure?: Refusal | undefined;
 };
 
 /**
@@ -542,6 +682,469 @@ export type ItemStatus = Message<"spillway.app.v1.ItemStatus"> & {
  */
 export const ItemStatusSchema: GenMessage<ItemStatus> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 9);
+
+/**
+ * Selects the items that match all fields that are set.
+ *
+ * @generated from message spillway.app.v1.ItemFilter
+ */
+export type ItemFilter = Message<"spillway.app.v1.ItemFilter"> & {
+  /**
+   * See ItemStatus.state.
+   *
+   * @generated from field: optional string state = 1;
+   */
+  state?: string | undefined;
+
+  /**
+   * Empty: the items without a kind.
+   *
+   * @generated from field: optional string kind = 2;
+   */
+  kind?: string | undefined;
+
+  /**
+   * The id of a batch.
+   *
+   * @generated from field: optional string batch = 3;
+   */
+  batch?: string | undefined;
+
+  /**
+   * Empty: the items without one.
+   *
+   * @generated from field: optional string fairness_key = 4;
+   */
+  fairnessKey?: string | undefined;
+
+  /**
+   * The code of the item's error, or of its last attempt's.
+   *
+   * @generated from field: optional string code = 5;
+   */
+  code?: string | undefined;
+
+  /**
+   * The least time since the item ended, or else last failed, or else was added.
+   *
+   * @generated from field: optional double older_than_ms = 6;
+   */
+  olderThanMs?: number | undefined;
+
+  /**
+   * At most 1,000. Empty: any.
+   *
+   * @generated from field: repeated string tickets = 7;
+   */
+  tickets: string[];
+};
+
+/**
+ * Describes the message spillway.app.v1.ItemFilter.
+ * Use `create(ItemFilterSchema)` to create a new message.
+ */
+export const ItemFilterSchema: GenMessage<ItemFilter> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 10);
+
+/**
+ * Requests a page of items, in the order in which the queue has accepted them.
+ *
+ * @generated from message spillway.app.v1.ListItems
+ */
+export type ListItems = Message<"spillway.app.v1.ListItems"> & {
+  /**
+   * Absent: all items.
+   *
+   * @generated from field: spillway.app.v1.ItemFilter filter = 1;
+   */
+  filter?: ItemFilter | undefined;
+
+  /**
+   * 1 to 1,000. A page has fewer if its payloads are large.
+   *
+   * @generated from field: uint32 limit = 2;
+   */
+  limit: number;
+
+  /**
+   * `next` of the page before.
+   *
+   * @generated from field: optional string cursor = 3;
+   */
+  cursor?: string | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.ListItems.
+ * Use `create(ListItemsSchema)` to create a new message.
+ */
+export const ListItemsSchema: GenMessage<ListItems> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 11);
+
+/**
+ * The response to `list`.
+ *
+ * @generated from message spillway.app.v1.ItemPage
+ */
+export type ItemPage = Message<"spillway.app.v1.ItemPage"> & {
+  /**
+   * The oldest first.
+   *
+   * @generated from field: repeated spillway.app.v1.ItemStatus items = 1;
+   */
+  items: ItemStatus[];
+
+  /**
+   * Absent: this is the last page.
+   *
+   * @generated from field: optional string next = 2;
+   */
+  next?: string | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.ItemPage.
+ * Use `create(ItemPageSchema)` to create a new message.
+ */
+export const ItemPageSchema: GenMessage<ItemPage> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 12);
+
+/**
+ * Handles one slice of the items that match a filter, so that the queue goes on meanwhile. Send it
+ * again with `next` as its cursor until there is none. All slices together cover the items that
+ * existed at the first one, each once.
+ *
+ * @generated from message spillway.app.v1.Bulk
+ */
+export type Bulk = Message<"spillway.app.v1.Bulk"> & {
+  /**
+   * `count`, `cancel`, `redrive` or `discard`. `cancel` covers open items, and the last two dead
+   * ones. `redrive` with the state `delayed` runs the items that wait for a retry. `cancel` with
+   * only a batch in its filter also seals that batch.
+   *
+   * @generated from field: string action = 1;
+   */
+  action: string;
+
+  /**
+   * Only `count` may have an empty one without `all`.
+   *
+   * @generated from field: spillway.app.v1.ItemFilter filter = 2;
+   */
+  filter?: ItemFilter | undefined;
+
+  /**
+   * Confirms an empty filter.
+   *
+   * @generated from field: bool all = 3;
+   */
+  all: boolean;
+
+  /**
+   * The most items that this slice may change. Absent: no limit.
+   *
+   * @generated from field: optional uint32 limit = 4;
+   */
+  limit?: number | undefined;
+
+  /**
+   * `next` of the slice before.
+   *
+   * @generated from field: optional string cursor = 5;
+   */
+  cursor?: string | undefined;
+
+  /**
+   * With `redrive`: dead items lose their checkpoints, and get the next generation.
+   *
+   * @generated from field: bool restart = 6;
+   */
+  restart: boolean;
+};
+
+/**
+ * Describes the message spillway.app.v1.Bulk.
+ * Use `create(BulkSchema)` to create a new message.
+ */
+export const BulkSchema: GenMessage<Bulk> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 13);
+
+/**
+ * The response to `bulk`.
+ *
+ * @generated from message spillway.app.v1.BulkSlice
+ */
+export type BulkSlice = Message<"spillway.app.v1.BulkSlice"> & {
+  /**
+   * The items that were counted or changed, by the state that they had.
+   *
+   * @generated from field: spillway.app.v1.ItemCounts counts = 1;
+   */
+  counts?: ItemCounts | undefined;
+
+  /**
+   * Dead items that were not redriven, because their unique keys have newer requests.
+   *
+   * @generated from field: uint32 skipped = 2;
+   */
+  skipped: number;
+
+  /**
+   * Dead items were not redriven, because the queue or their fairness key is full.
+   *
+   * @generated from field: bool is_full = 3;
+   */
+  isFull: boolean;
+
+  /**
+   * Absent: no slice follows.
+   *
+   * @generated from field: optional string next = 4;
+   */
+  next?: string | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.BulkSlice.
+ * Use `create(BulkSliceSchema)` to create a new message.
+ */
+export const BulkSliceSchema: GenMessage<BulkSlice> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 14);
+
+/**
+ * The items in each state. Those that have ended count while they are retained.
+ *
+ * @generated from message spillway.app.v1.ItemCounts
+ */
+export type ItemCounts = Message<"spillway.app.v1.ItemCounts"> & {
+  /**
+   * They wait for a worker.
+   *
+   * @generated from field: uint32 ready = 1;
+   */
+  ready: number;
+
+  /**
+   * A worker has them.
+   *
+   * @generated from field: uint32 leased = 2;
+   */
+  leased: number;
+
+  /**
+   * They wait for a time.
+   *
+   * @generated from field: uint32 delayed = 3;
+   */
+  delayed: number;
+
+  /**
+   * They have a result.
+   *
+   * @generated from field: uint32 done = 4;
+   */
+  done: number;
+
+  /**
+   * They were rejected, or have no attempt left.
+   *
+   * @generated from field: uint32 dead = 5;
+   */
+  dead: number;
+
+  /**
+   * They were cancelled.
+   *
+   * @generated from field: uint32 cancelled = 6;
+   */
+  cancelled: number;
+
+  /**
+   * Their deadline has passed.
+   *
+   * @generated from field: uint32 expired = 7;
+   */
+  expired: number;
+};
+
+/**
+ * Describes the message spillway.app.v1.ItemCounts.
+ * Use `create(ItemCountsSchema)` to create a new message.
+ */
+export const ItemCountsSchema: GenMessage<ItemCounts> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 15);
+
+/**
+ * A batch is a group of items that another item, its parent, adds in pages and then waits for. The
+ * Demand needs `Replicated` or `Postgres`. docs/steps.md describes what a parent does.
+ *
+ * @generated from message spillway.app.v1.BatchCall
+ */
+export type BatchCall = Message<"spillway.app.v1.BatchCall"> & {
+  /**
+   * `LEVEL.TICKET.GENERATION.NAME`, with the parent's ticket and generation. The level is 1, or 1
+   * more than that of the parent's own batch, up to 4.
+   *
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * Adds a page, whole or not at all. Nothing is added unless it is the next one of a batch that is
+   * not sealed. `QUEUE_FULL` means to try again later, and `PAYLOAD_TOO_LARGE` that it never fits.
+   *
+   * @generated from field: spillway.app.v1.BatchPage page = 2;
+   */
+  page?: BatchPage | undefined;
+
+  /**
+   * The parent has saved the final counts, so the queue may forget the batch after an hour.
+   *
+   * @generated from field: bool is_saved = 3;
+   */
+  isSaved: boolean;
+};
+
+/**
+ * Describes the message spillway.app.v1.BatchCall.
+ * Use `create(BatchCallSchema)` to create a new message.
+ */
+export const BatchCallSchema: GenMessage<BatchCall> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 16);
+
+/**
+ * See BatchCall.page.
+ *
+ * @generated from message spillway.app.v1.BatchPage
+ */
+export type BatchPage = Message<"spillway.app.v1.BatchPage"> & {
+  /**
+   * From 0.
+   *
+   * @generated from field: uint32 number = 1;
+   */
+  number: number;
+
+  /**
+   * At most 1,000, without idempotency keys, unique keys, and the ordering key of the parent. Their
+   * numbers are ignored.
+   *
+   * @generated from field: repeated spillway.app.v1.Add items = 2;
+   */
+  items: Add[];
+
+  /**
+   * The cursor of the next page, at most 4,096 characters. Absent: this page seals the batch.
+   *
+   * @generated from field: optional string next = 3;
+   */
+  next?: string | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.BatchPage.
+ * Use `create(BatchPageSchema)` to create a new message.
+ */
+export const BatchPageSchema: GenMessage<BatchPage> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 17);
+
+/**
+ * One committed state of a batch. It has ended when it is sealed and no item is open.
+ *
+ * @generated from message spillway.app.v1.Batch
+ */
+export type Batch = Message<"spillway.app.v1.Batch"> & {
+  /**
+   * False: the queue has no such batch, or no longer.
+   *
+   * @generated from field: bool is_known = 1;
+   */
+  isKnown: boolean;
+
+  /**
+   * The number of pages, which is that of the next one.
+   *
+   * @generated from field: uint32 pages = 2;
+   */
+  pages: number;
+
+  /**
+   * `next` of the last page.
+   *
+   * @generated from field: optional string cursor = 3;
+   */
+  cursor?: string | undefined;
+
+  /**
+   * No page follows.
+   *
+   * @generated from field: bool is_sealed = 4;
+   */
+  isSealed: boolean;
+
+  /**
+   * It was cancelled as a whole, so pages may be missing.
+   *
+   * @generated from field: bool was_cancelled = 5;
+   */
+  wasCancelled: boolean;
+
+  /**
+   * The items of all pages. Each of them is in one of the next five counts.
+   *
+   * @generated from field: uint32 added = 6;
+   */
+  added: number;
+
+  /**
+   * They are ready, delayed or leased.
+   *
+   * @generated from field: uint32 open = 7;
+   */
+  open: number;
+
+  /**
+   * They have a result.
+   *
+   * @generated from field: uint32 done = 8;
+   */
+  done: number;
+
+  /**
+   * They are dead, or were discarded.
+   *
+   * @generated from field: uint32 dead = 9;
+   */
+  dead: number;
+
+  /**
+   * They were cancelled.
+   *
+   * @generated from field: uint32 cancelled = 10;
+   */
+  cancelled: number;
+
+  /**
+   * Their deadline has passed.
+   *
+   * @generated from field: uint32 expired = 11;
+   */
+  expired: number;
+
+  /**
+   * See BatchCall.is_saved.
+   *
+   * @generated from field: bool is_saved = 12;
+   */
+  isSaved: boolean;
+};
+
+/**
+ * Describes the message spillway.app.v1.Batch.
+ * Use `create(BatchSchema)` to create a new message.
+ */
+export const BatchSchema: GenMessage<Batch> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 18);
 
 /**
  * A batch of events for a producer.
@@ -562,7 +1165,7 @@ export type ProduceResponse = Message<"spillway.app.v1.ProduceResponse"> & {
  * Use `create(ProduceResponseSchema)` to create a new message.
  */
 export const ProduceResponseSchema: GenMessage<ProduceResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 10);
+  messageDesc(file_spillway_app_v1_work, 19);
 
 /**
  * One event for a producer.
@@ -609,12 +1212,12 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
     case: "outcome";
   } | {
     /**
-     * The response to a `lookup`.
+     * The response to a `call`.
      *
-     * @generated from field: spillway.app.v1.LookedUp looked_up = 5;
+     * @generated from field: spillway.app.v1.Called called = 5;
      */
-    value: LookedUp;
-    case: "lookedUp";
+    value: Called;
+    case: "called";
   } | { case: undefined; value?: undefined };
 };
 
@@ -623,7 +1226,7 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
  * Use `create(ProduceEventSchema)` to create a new message.
  */
 export const ProduceEventSchema: GenMessage<ProduceEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 11);
+  messageDesc(file_spillway_app_v1_work, 20);
 
 /**
  * The flow-control window. If a producer exceeds it, the sidecar closes the stream.
@@ -651,7 +1254,7 @@ export type ProducerOpened = Message<"spillway.app.v1.ProducerOpened"> & {
  * Use `create(ProducerOpenedSchema)` to create a new message.
  */
 export const ProducerOpenedSchema: GenMessage<ProducerOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 12);
+  messageDesc(file_spillway_app_v1_work, 21);
 
 /**
  * The response to an `add` or a `watch`.
@@ -679,7 +1282,7 @@ export type Added = Message<"spillway.app.v1.Added"> & {
  * Use `create(AddedSchema)` to create a new message.
  */
 export const AddedSchema: GenMessage<Added> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 13);
+  messageDesc(file_spillway_app_v1_work, 22);
 
 /**
  * The response to an `add` that was refused.
@@ -707,7 +1310,7 @@ export type AddRefused = Message<"spillway.app.v1.AddRefused"> & {
  * Use `create(AddRefusedSchema)` to create a new message.
  */
 export const AddRefusedSchema: GenMessage<AddRefused> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 14);
+  messageDesc(file_spillway_app_v1_work, 23);
 
 /**
  * How an item finished.
@@ -780,7 +1383,7 @@ export type Outcome = Message<"spillway.app.v1.Outcome"> & {
  * Use `create(OutcomeSchema)` to create a new message.
  */
 export const OutcomeSchema: GenMessage<Outcome> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 15);
+  messageDesc(file_spillway_app_v1_work, 24);
 
 /**
  * A batch of a worker's commands.
@@ -801,7 +1404,7 @@ export type WorkRequest = Message<"spillway.app.v1.WorkRequest"> & {
  * Use `create(WorkRequestSchema)` to create a new message.
  */
 export const WorkRequestSchema: GenMessage<WorkRequest> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 16);
+  messageDesc(file_spillway_app_v1_work, 25);
 
 /**
  * One command of a worker.
@@ -855,6 +1458,14 @@ export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
      */
     value: Drain;
     case: "drain";
+  } | {
+    /**
+     * Stores an item's checkpoint.
+     *
+     * @generated from field: spillway.app.v1.Save save = 6;
+     */
+    value: Save;
+    case: "save";
   } | { case: undefined; value?: undefined };
 };
 
@@ -863,7 +1474,7 @@ export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
  * Use `create(WorkCommandSchema)` to create a new message.
  */
 export const WorkCommandSchema: GenMessage<WorkCommand> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 17);
+  messageDesc(file_spillway_app_v1_work, 26);
 
 /**
  * Names the Capability.
@@ -891,7 +1502,7 @@ export type OpenWorker = Message<"spillway.app.v1.OpenWorker"> & {
  * Use `create(OpenWorkerSchema)` to create a new message.
  */
 export const OpenWorkerSchema: GenMessage<OpenWorker> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 18);
+  messageDesc(file_spillway_app_v1_work, 27);
 
 /**
  * The settlement of an attempt.
@@ -943,6 +1554,23 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
      */
     value: string;
     case: "release";
+  } | {
+    /**
+     * Returns the item until a later time, without counting an attempt.
+     *
+     * @generated from field: spillway.app.v1.Sleep sleep = 6;
+     */
+    value: Sleep;
+    case: "sleep";
+  } | {
+    /**
+     * The program has no code for the item's `kind`. The item comes back after a backoff, and no
+     * attempt is counted.
+     *
+     * @generated from field: bool unknown_kind = 7;
+     */
+    value: boolean;
+    case: "unknownKind";
   } | { case: undefined; value?: undefined };
 };
 
@@ -951,7 +1579,97 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
  * Use `create(SettleSchema)` to create a new message.
  */
 export const SettleSchema: GenMessage<Settle> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 19);
+  messageDesc(file_spillway_app_v1_work, 28);
+
+/**
+ * See Settle.sleep. The item keeps its ordering key.
+ *
+ * @generated from message spillway.app.v1.Sleep
+ */
+export type Sleep = Message<"spillway.app.v1.Sleep"> & {
+  /**
+   * At most 7 days. To sleep longer, save the end, and sleep again at the next delivery.
+   *
+   * @generated from field: uint32 delay_ms = 1;
+   */
+  delayMs: number;
+
+  /**
+   * The attempt has only looked whether it can go on, so `rateLimit` gets its token back.
+   *
+   * @generated from field: bool has_only_looked = 2;
+   */
+  hasOnlyLooked: boolean;
+};
+
+/**
+ * Describes the message spillway.app.v1.Sleep.
+ * Use `create(SleepSchema)` to create a new message.
+ */
+export const SleepSchema: GenMessage<Sleep> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 29);
+
+/**
+ * Replaces the checkpoint of an item, which each later delivery has. Each `save` gets one `saved`.
+ * Wait for it before the next `save` or the `settle` of the same delivery.
+ *
+ * A new checkpoint restarts `lease.maxRuntime`. An attempt that ends with another checkpoint than
+ * it began with restarts the count of failures.
+ *
+ * @generated from message spillway.app.v1.Save
+ */
+export type Save = Message<"spillway.app.v1.Save"> & {
+  /**
+   * The `delivery` of the item.
+   *
+   * @generated from field: uint64 delivery = 1;
+   */
+  delivery: bigint;
+
+  /**
+   * 1 byte to 64 KiB. The queue does not read it.
+   *
+   * @generated from field: bytes checkpoint = 2;
+   */
+  checkpoint: Uint8Array;
+};
+
+/**
+ * Describes the message spillway.app.v1.Save.
+ * Use `create(SaveSchema)` to create a new message.
+ */
+export const SaveSchema: GenMessage<Save> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 30);
+
+/**
+ * The response to a `save`.
+ *
+ * @generated from message spillway.app.v1.Saved
+ */
+export type Saved = Message<"spillway.app.v1.Saved"> & {
+  /**
+   * The `delivery` of the item.
+   *
+   * @generated from field: uint64 delivery = 1;
+   */
+  delivery: bigint;
+
+  /**
+   * Absent: the queue has stored the checkpoint, with the durability of its Demand. With
+   * `QUEUE_FULL` it lacks the memory: settle with `sleep`, for `retry_after_ms`. With `STALE_LEASE`
+   * the attempt is over.
+   *
+   * @generated from field: spillway.app.v1.Refusal refusal = 2;
+   */
+  refusal?: Refusal | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.Saved.
+ * Use `create(SavedSchema)` to create a new message.
+ */
+export const SavedSchema: GenMessage<Saved> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 31);
 
 /**
  * A failed attempt.
@@ -987,7 +1705,7 @@ export type Fail = Message<"spillway.app.v1.Fail"> & {
  * Use `create(FailSchema)` to create a new message.
  */
 export const FailSchema: GenMessage<Fail> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 20);
+  messageDesc(file_spillway_app_v1_work, 32);
 
 /**
  * Reports the progress of an attempt.
@@ -1015,7 +1733,7 @@ export type Heartbeat = Message<"spillway.app.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 21);
+  messageDesc(file_spillway_app_v1_work, 33);
 
 /**
  * Stops the delivery of items.
@@ -1030,7 +1748,7 @@ export type Drain = Message<"spillway.app.v1.Drain"> & {
  * Use `create(DrainSchema)` to create a new message.
  */
 export const DrainSchema: GenMessage<Drain> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 22);
+  messageDesc(file_spillway_app_v1_work, 34);
 
 /**
  * A batch of events for a worker.
@@ -1051,7 +1769,7 @@ export type WorkResponse = Message<"spillway.app.v1.WorkResponse"> & {
  * Use `create(WorkResponseSchema)` to create a new message.
  */
 export const WorkResponseSchema: GenMessage<WorkResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 23);
+  messageDesc(file_spillway_app_v1_work, 35);
 
 /**
  * One event for a worker.
@@ -1120,6 +1838,14 @@ export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
      */
     value: number;
     case: "concurrency";
+  } | {
+    /**
+     * The response to `save`.
+     *
+     * @generated from field: spillway.app.v1.Saved saved = 8;
+     */
+    value: Saved;
+    case: "saved";
   } | { case: undefined; value?: undefined };
 };
 
@@ -1128,7 +1854,7 @@ export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
  * Use `create(WorkEventSchema)` to create a new message.
  */
 export const WorkEventSchema: GenMessage<WorkEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 24);
+  messageDesc(file_spillway_app_v1_work, 36);
 
 /**
  * The stream is open.
@@ -1149,7 +1875,7 @@ export type WorkerOpened = Message<"spillway.app.v1.WorkerOpened"> & {
  * Use `create(WorkerOpenedSchema)` to create a new message.
  */
 export const WorkerOpenedSchema: GenMessage<WorkerOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 25);
+  messageDesc(file_spillway_app_v1_work, 37);
 
 /**
  * An attempt at an item.
@@ -1214,11 +1940,39 @@ export type Item = Message<"spillway.app.v1.Item"> & {
   scheduledEpochMs?: bigint | undefined;
 
   /**
-   * If this attempt fails, the item is dead, because the Demand's `retry.maxAttempts` is reached.
+   * If this attempt fails without a new checkpoint, the item is dead, because it has no attempt left.
    *
    * @generated from field: bool is_last_attempt = 9;
    */
   isLastAttempt: boolean;
+
+  /**
+   * As in the add.
+   *
+   * @generated from field: optional string kind = 10;
+   */
+  kind?: string | undefined;
+
+  /**
+   * The id of the batch that has added it.
+   *
+   * @generated from field: optional string batch = 11;
+   */
+  batch?: string | undefined;
+
+  /**
+   * The last one that was saved. Absent: there is none.
+   *
+   * @generated from field: optional bytes checkpoint = 12;
+   */
+  checkpoint?: Uint8Array | undefined;
+
+  /**
+   * How often a redrive has started the item again without its checkpoint.
+   *
+   * @generated from field: uint32 generation = 13;
+   */
+  generation: number;
 };
 
 /**
@@ -1226,7 +1980,7 @@ export type Item = Message<"spillway.app.v1.Item"> & {
  * Use `create(ItemSchema)` to create a new message.
  */
 export const ItemSchema: GenMessage<Item> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 26);
+  messageDesc(file_spillway_app_v1_work, 38);
 
 /**
  * The producer has cancelled the item, or its lease was lost.
@@ -1254,7 +2008,7 @@ export type Cancellation = Message<"spillway.app.v1.Cancellation"> & {
  * Use `create(CancellationSchema)` to create a new message.
  */
 export const CancellationSchema: GenMessage<Cancellation> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 27);
+  messageDesc(file_spillway_app_v1_work, 39);
 
 /**
  * Why a `settle` did not take effect.
@@ -1282,7 +2036,7 @@ export type SettleRefused = Message<"spillway.app.v1.SettleRefused"> & {
  * Use `create(SettleRefusedSchema)` to create a new message.
  */
 export const SettleRefusedSchema: GenMessage<SettleRefused> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 28);
+  messageDesc(file_spillway_app_v1_work, 40);
 
 /**
  * No item follows.
@@ -1297,7 +2051,7 @@ export type Drained = Message<"spillway.app.v1.Drained"> & {
  * Use `create(DrainedSchema)` to create a new message.
  */
 export const DrainedSchema: GenMessage<Drained> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 29);
+  messageDesc(file_spillway_app_v1_work, 41);
 
 /**
  * Pull work. Open one stream for each Demand and each Capability that the program uses.

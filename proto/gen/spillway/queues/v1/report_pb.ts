@@ -7,13 +7,15 @@
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { ItemCounts } from "../../app/v1/work_pb.ts";
+import { file_spillway_app_v1_work } from "../../app/v1/work_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file spillway/queues/v1/report.proto.
  */
 export const file_spillway_queues_v1_report: GenFile = /*@__PURE__*/
-  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcmVwb3J0LnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEiogcKDERlbWFuZFJlcG9ydBIMCgRuYW1lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSLgoGY291bnRzGAQgASgLMh4uc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1Db3VudHMSHAoUb2xkZXN0X3JlYWR5X3NlY29uZHMYBSABKAESGQoRZGVzaXJlZF9wcm92aWRlcnMYBiABKA0SFQoNbWF4X3Byb3ZpZGVycxgHIAEoDRIPCgdkZWZpY2l0GAggASgNEjUKCXByb3ZpZGVycxgJIAMoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm92aWRlclJlcG9ydBI0Cghwcm9ncmVzcxgKIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm9ncmVzc1JlcG9ydBIaCg1mdWxsX3JlZnVzYWxzGAsgASgJSACIAQESLwoJbGFzdF9kZWFkGAwgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkxhc3REZWFkEhkKDGRlYWRfZHJvcHBlZBgNIAEoCUgBiAEBEh8KEmRyb3BwZWRfaW5fc2Vjb25kcxgOIAEoAUgCiAEBEjoKC3JlcGxpY2F0aW9uGA8gASgLMiUuc3BpbGx3YXkucXVldWVzLnYxLlJlcGxpY2F0aW9uUmVwb3J0EhgKC2lzX3N0b3BwaW5nGBAgASgISAOIAQESMQoHbGltaXRlZBgRIAEoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5MaW1pdGVkSXRlbXMSNQoJc2NoZWR1bGVzGBIgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlNjaGVkdWxlUmVwb3J0EhYKCXVzZXNfa2V5cxgTIAEoCEgEiAEBEjIKBnJlY2VudBgUIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlbnRBY3Rpdml0eRIOCgZwYXVzZWQYFSABKAgSMAoHZmFpbGluZxgWIAEoCzIfLnNwaWxsd2F5LnF1ZXVlcy52MS5GYWlsaW5nV29yaxI0CghkYXRhYmFzZRgXIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5EYXRhYmFzZVJlcG9ydEIQCg5fZnVsbF9yZWZ1c2Fsc0IPCg1fZGVhZF9kcm9wcGVkQhUKE19kcm9wcGVkX2luX3NlY29uZHNCDgoMX2lzX3N0b3BwaW5nQgwKCl91c2VzX2tleXMisgEKDkRhdGFiYXNlUmVwb3J0EhQKB3Byb2JsZW0YASABKAlIAIgBARIVCghzbG93bmVzcxgCIAEoCUgBiAEBEh8KEmNvdW50c19hZ2Vfc2Vjb25kcxgDIAEoAUgCiAEBEhUKCHF1ZXVlX2lkGAQgASgBSAOIAQFCCgoIX3Byb2JsZW1CCwoJX3Nsb3duZXNzQhUKE19jb3VudHNfYWdlX3NlY29uZHNCCwoJX3F1ZXVlX2lkIksKC0ZhaWxpbmdXb3JrEgwKBGNvZGUYASABKAkSEAoIcmV0cnlpbmcYAiABKA0SDgoGZmFpbGVkGAMgASgNEgwKBGRvbmUYBCABKA0ifAoKSXRlbUNvdW50cxINCgVyZWFkeRgBIAEoDRIOCgZsZWFzZWQYAiABKA0SDwoHZGVsYXllZBgDIAEoDRIMCgRkb25lGAQgASgNEgwKBGRlYWQYBSABKA0SEQoJY2FuY2VsbGVkGAYgASgNEg8KB2V4cGlyZWQYByABKA0iXAoOUHJvdmlkZXJSZXBvcnQSCgoCaWQYASABKAkSDgoGbGVhc2VkGAIgASgNEg4KBmNyZWRpdBgDIAEoARITCgZydHRfbXMYBCABKAFIAIgBAUIJCgdfcnR0X21zIlwKDlByb2dyZXNzUmVwb3J0EgwKBHRleHQYASABKAkSEwoLYWdlX3NlY29uZHMYAiABKAESDgoGdGlja2V0GAMgASgJEhcKD3J1bm5pbmdfc2Vjb25kcxgEIAEoASI9CghMYXN0RGVhZBIOCgZ0aWNrZXQYASABKAkSDAoEY29kZRgCIAEoCRITCgthZ2Vfc2Vjb25kcxgDIAEoASK5AgoRUmVwbGljYXRpb25SZXBvcnQSDAoEcm9sZRgBIAEoCRIRCgR0ZXJtGAIgASgBSACIAQESFAoHcHJpbWFyeRgDIAEoCUgBiAEBEhMKBmJhY2t1cBgEIAEoCUgCiAEBEhkKDGlzX3JlZHVuZGFudBgFIAEoCEgDiAEBEhcKCmlzX3N0YWxsZWQYBiABKAhIBIgBARIYCgtjb3VudHNfZnJvbRgHIAEoCUgFiAEBEiEKFGRpc2Nvbm5lY3RlZF9zZWNvbmRzGAggASgBSAaIAQFCBwoFX3Rlcm1CCgoIX3ByaW1hcnlCCQoHX2JhY2t1cEIPCg1faXNfcmVkdW5kYW50Qg0KC19pc19zdGFsbGVkQg4KDF9jb3VudHNfZnJvbUIXChVfZGlzY29ubmVjdGVkX3NlY29uZHMiKQoMTGltaXRlZEl0ZW1zEg0KBWl0ZW1zGAEgASgNEgoKAmJ5GAIgAygJIrcBCg5TY2hlZHVsZVJlcG9ydBIMCgRuYW1lGAEgASgJEgwKBGNyb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJEg0KBWFkZGVkGAQgASgBEg8KB3NraXBwZWQYBSABKAESEwoGdGlja2V0GAYgASgJSACIAQESEQoEbGFzdBgHIAEoCUgBiAEBEhEKBG5leHQYCCABKAlIAogBAUIJCgdfdGlja2V0QgcKBV9sYXN0QgcKBV9uZXh0ImwKDlJlY2VudEFjdGl2aXR5EhcKD2RvbmVfcGVyX3NlY29uZBgBIAEoARIZChFmYWlsZWRfcGVyX3NlY29uZBgCIAEoARINCgV0cmVuZBgDIAMoDRIXCg9sYXN0X3N0ZXBfYXRfbXMYBCABKAFiBnByb3RvMw");
+  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcmVwb3J0LnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEi0QgKDERlbWFuZFJlcG9ydBIMCgRuYW1lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSKwoGY291bnRzGAQgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1Db3VudHMSHAoUb2xkZXN0X3JlYWR5X3NlY29uZHMYBSABKAESGQoRZGVzaXJlZF9wcm92aWRlcnMYBiABKA0SFQoNbWF4X3Byb3ZpZGVycxgHIAEoDRIPCgdkZWZpY2l0GAggASgNEjUKCXByb3ZpZGVycxgJIAMoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm92aWRlclJlcG9ydBI0Cghwcm9ncmVzcxgKIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm9ncmVzc1JlcG9ydBIaCg1mdWxsX3JlZnVzYWxzGAsgASgJSACIAQESLwoJbGFzdF9kZWFkGAwgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkxhc3REZWFkEhkKDGRlYWRfZHJvcHBlZBgNIAEoCUgBiAEBEh8KEmRyb3BwZWRfaW5fc2Vjb25kcxgOIAEoAUgCiAEBEjoKC3JlcGxpY2F0aW9uGA8gASgLMiUuc3BpbGx3YXkucXVldWVzLnYxLlJlcGxpY2F0aW9uUmVwb3J0EhgKC2lzX3N0b3BwaW5nGBAgASgISAOIAQESMQoHbGltaXRlZBgRIAEoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5MaW1pdGVkSXRlbXMSNQoJc2NoZWR1bGVzGBIgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlNjaGVkdWxlUmVwb3J0EhYKCXVzZXNfa2V5cxgTIAEoCEgEiAEBEjIKBnJlY2VudBgUIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlbnRBY3Rpdml0eRIOCgZwYXVzZWQYFSABKAgSMAoHZmFpbGluZxgWIAEoCzIfLnNwaWxsd2F5LnF1ZXVlcy52MS5GYWlsaW5nV29yaxI0CghkYXRhYmFzZRgXIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5EYXRhYmFzZVJlcG9ydBIvCgZwYXVzZXMYGCADKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuUGF1c2VSZXBvcnQSLQoFa2luZHMYGSADKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuS2luZFJlcG9ydBIVCg11bmtub3duX2tpbmRzGBogAygJEjkKD3N0YWxsZWRfYmF0Y2hlcxgbIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5TdGFsbGVkQmF0Y2hCEAoOX2Z1bGxfcmVmdXNhbHNCDwoNX2RlYWRfZHJvcHBlZEIVChNfZHJvcHBlZF9pbl9zZWNvbmRzQg4KDF9pc19zdG9wcGluZ0IMCgpfdXNlc19rZXlzIigKC1BhdXNlUmVwb3J0EgoKAmJ5GAEgASgJEg0KBXNpbmNlGAIgASgJInQKCktpbmRSZXBvcnQSDAoEbmFtZRgBIAEoCRIrCgZjb3VudHMYAiABKAsyGy5zcGlsbHdheS5hcHAudjEuSXRlbUNvdW50cxISCgpkb25lX2l0ZW1zGAMgASgBEhcKD2ZhaWxlZF9hdHRlbXB0cxgEIAEoASI+CgxTdGFsbGVkQmF0Y2gSCgoCaWQYASABKAkSDAoEb3BlbhgCIAEoDRIUCgxpZGxlX3NlY29uZHMYAyABKAEisgEKDkRhdGFiYXNlUmVwb3J0EhQKB3Byb2JsZW0YASABKAlIAIgBARIVCghzbG93bmVzcxgCIAEoCUgBiAEBEh8KEmNvdW50c19hZ2Vfc2Vjb25kcxgDIAEoAUgCiAEBEhUKCHF1ZXVlX2lkGAQgASgBSAOIAQFCCgoIX3Byb2JsZW1CCwoJX3Nsb3duZXNzQhUKE19jb3VudHNfYWdlX3NlY29uZHNCCwoJX3F1ZXVlX2lkIksKC0ZhaWxpbmdXb3JrEgwKBGNvZGUYASABKAkSEAoIcmV0cnlpbmcYAiABKA0SDgoGZmFpbGVkGAMgASgNEgwKBGRvbmUYBCABKA0iXAoOUHJvdmlkZXJSZXBvcnQSCgoCaWQYASABKAkSDgoGbGVhc2VkGAIgASgNEg4KBmNyZWRpdBgDIAEoARITCgZydHRfbXMYBCABKAFIAIgBAUIJCgdfcnR0X21zIlwKDlByb2dyZXNzUmVwb3J0EgwKBHRleHQYASABKAkSEwoLYWdlX3NlY29uZHMYAiABKAESDgoGdGlja2V0GAMgASgJEhcKD3J1bm5pbmdfc2Vjb25kcxgEIAEoASI9CghMYXN0RGVhZBIOCgZ0aWNrZXQYASABKAkSDAoEY29kZRgCIAEoCRITCgthZ2Vfc2Vjb25kcxgDIAEoASK5AgoRUmVwbGljYXRpb25SZXBvcnQSDAoEcm9sZRgBIAEoCRIRCgR0ZXJtGAIgASgBSACIAQESFAoHcHJpbWFyeRgDIAEoCUgBiAEBEhMKBmJhY2t1cBgEIAEoCUgCiAEBEhkKDGlzX3JlZHVuZGFudBgFIAEoCEgDiAEBEhcKCmlzX3N0YWxsZWQYBiABKAhIBIgBARIYCgtjb3VudHNfZnJvbRgHIAEoCUgFiAEBEiEKFGRpc2Nvbm5lY3RlZF9zZWNvbmRzGAggASgBSAaIAQFCBwoFX3Rlcm1CCgoIX3ByaW1hcnlCCQoHX2JhY2t1cEIPCg1faXNfcmVkdW5kYW50Qg0KC19pc19zdGFsbGVkQg4KDF9jb3VudHNfZnJvbUIXChVfZGlzY29ubmVjdGVkX3NlY29uZHMiKQoMTGltaXRlZEl0ZW1zEg0KBWl0ZW1zGAEgASgNEgoKAmJ5GAIgAygJIrcBCg5TY2hlZHVsZVJlcG9ydBIMCgRuYW1lGAEgASgJEgwKBGNyb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJEg0KBWFkZGVkGAQgASgBEg8KB3NraXBwZWQYBSABKAESEwoGdGlja2V0GAYgASgJSACIAQESEQoEbGFzdBgHIAEoCUgBiAEBEhEKBG5leHQYCCABKAlIAogBAUIJCgdfdGlja2V0QgcKBV9sYXN0QgcKBV9uZXh0ImwKDlJlY2VudEFjdGl2aXR5EhcKD2RvbmVfcGVyX3NlY29uZBgBIAEoARIZChFmYWlsZWRfcGVyX3NlY29uZBgCIAEoARINCgV0cmVuZBgDIAMoDRIXCg9sYXN0X3N0ZXBfYXRfbXMYBCABKAFiBnByb3RvMw", [file_spillway_app_v1_work]);
 
 /**
  * A Demand at one pod. Only the primary has its numbers.
@@ -43,7 +45,7 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
   response: string;
 
   /**
-   * @generated from field: spillway.queues.v1.ItemCounts counts = 4;
+   * @generated from field: spillway.app.v1.ItemCounts counts = 4;
    */
   counts?: ItemCounts | undefined;
 
@@ -150,6 +152,8 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
   recent?: RecentActivity | undefined;
 
   /**
+   * The manifest or a call has paused it.
+   *
    * @generated from field: bool paused = 21;
    */
   paused: boolean;
@@ -167,6 +171,35 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
    * @generated from field: spillway.queues.v1.DatabaseReport database = 23;
    */
   database?: DatabaseReport | undefined;
+
+  /**
+   * Why it is paused.
+   *
+   * @generated from field: repeated spillway.queues.v1.PauseReport pauses = 24;
+   */
+  pauses: PauseReport[];
+
+  /**
+   * The first 100 kinds, and `other` for the rest. Items without a kind are left out.
+   *
+   * @generated from field: repeated spillway.queues.v1.KindReport kinds = 25;
+   */
+  kinds: KindReport[];
+
+  /**
+   * The kinds whose items workers have given back for a minute, because they lack the code. The
+   * empty name stands for items without a kind.
+   *
+   * @generated from field: repeated string unknown_kinds = 26;
+   */
+  unknownKinds: string[];
+
+  /**
+   * Up to ten unfinished batches that have not moved for ten minutes.
+   *
+   * @generated from field: repeated spillway.queues.v1.StalledBatch stalled_batches = 27;
+   */
+  stalledBatches: StalledBatch[];
 };
 
 /**
@@ -175,6 +208,103 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
  */
 export const DemandReportSchema: GenMessage<DemandReport> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_report, 0);
+
+/**
+ * One cause of a pause.
+ *
+ * @generated from message spillway.queues.v1.PauseReport
+ */
+export type PauseReport = Message<"spillway.queues.v1.PauseReport"> & {
+  /**
+   * `manifest` or `call`.
+   *
+   * @generated from field: string by = 1;
+   */
+  by: string;
+
+  /**
+   * RFC 3339.
+   *
+   * @generated from field: string since = 2;
+   */
+  since: string;
+};
+
+/**
+ * Describes the message spillway.queues.v1.PauseReport.
+ * Use `create(PauseReportSchema)` to create a new message.
+ */
+export const PauseReportSchema: GenMessage<PauseReport> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_report, 1);
+
+/**
+ * The items of one kind.
+ *
+ * @generated from message spillway.queues.v1.KindReport
+ */
+export type KindReport = Message<"spillway.queues.v1.KindReport"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: spillway.app.v1.ItemCounts counts = 2;
+   */
+  counts?: ItemCounts | undefined;
+
+  /**
+   * This field and the next count from the start of this primary.
+   *
+   * @generated from field: double done_items = 3;
+   */
+  doneItems: number;
+
+  /**
+   * @generated from field: double failed_attempts = 4;
+   */
+  failedAttempts: number;
+};
+
+/**
+ * Describes the message spillway.queues.v1.KindReport.
+ * Use `create(KindReportSchema)` to create a new message.
+ */
+export const KindReportSchema: GenMessage<KindReport> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_report, 2);
+
+/**
+ * A batch to which no page was added, and of which no item has ended, for a long time.
+ *
+ * @generated from message spillway.queues.v1.StalledBatch
+ */
+export type StalledBatch = Message<"spillway.queues.v1.StalledBatch"> & {
+  /**
+   * It contains the ticket of its parent.
+   *
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * Its open items. 0: its next page finds no room.
+   *
+   * @generated from field: uint32 open = 2;
+   */
+  open: number;
+
+  /**
+   * @generated from field: double idle_seconds = 3;
+   */
+  idleSeconds: number;
+};
+
+/**
+ * Describes the message spillway.queues.v1.StalledBatch.
+ * Use `create(StalledBatchSchema)` to create a new message.
+ */
+export const StalledBatchSchema: GenMessage<StalledBatch> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_report, 3);
 
 /**
  * The database of a Demand, as one pod finds it.
@@ -216,7 +346,7 @@ export type DatabaseReport = Message<"spillway.queues.v1.DatabaseReport"> & {
  * Use `create(DatabaseReportSchema)` to create a new message.
  */
 export const DatabaseReportSchema: GenMessage<DatabaseReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 1);
+  messageDesc(file_spillway_queues_v1_report, 4);
 
 /**
  * Attempts that fail and are retried: sidecar/work/items/retries.ts.
@@ -258,56 +388,7 @@ export type FailingWork = Message<"spillway.queues.v1.FailingWork"> & {
  * Use `create(FailingWorkSchema)` to create a new message.
  */
 export const FailingWorkSchema: GenMessage<FailingWork> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 2);
-
-/**
- * The items in each state. Those that have ended count while they are retained.
- *
- * @generated from message spillway.queues.v1.ItemCounts
- */
-export type ItemCounts = Message<"spillway.queues.v1.ItemCounts"> & {
-  /**
-   * @generated from field: uint32 ready = 1;
-   */
-  ready: number;
-
-  /**
-   * @generated from field: uint32 leased = 2;
-   */
-  leased: number;
-
-  /**
-   * @generated from field: uint32 delayed = 3;
-   */
-  delayed: number;
-
-  /**
-   * @generated from field: uint32 done = 4;
-   */
-  done: number;
-
-  /**
-   * @generated from field: uint32 dead = 5;
-   */
-  dead: number;
-
-  /**
-   * @generated from field: uint32 cancelled = 6;
-   */
-  cancelled: number;
-
-  /**
-   * @generated from field: uint32 expired = 7;
-   */
-  expired: number;
-};
-
-/**
- * Describes the message spillway.queues.v1.ItemCounts.
- * Use `create(ItemCountsSchema)` to create a new message.
- */
-export const ItemCountsSchema: GenMessage<ItemCounts> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 3);
+  messageDesc(file_spillway_queues_v1_report, 5);
 
 /**
  * A connected provider.
@@ -345,7 +426,7 @@ export type ProviderReport = Message<"spillway.queues.v1.ProviderReport"> & {
  * Use `create(ProviderReportSchema)` to create a new message.
  */
 export const ProviderReportSchema: GenMessage<ProviderReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 4);
+  messageDesc(file_spillway_queues_v1_report, 6);
 
 /**
  * The progress that an application has reported for an item.
@@ -383,7 +464,7 @@ export type ProgressReport = Message<"spillway.queues.v1.ProgressReport"> & {
  * Use `create(ProgressReportSchema)` to create a new message.
  */
 export const ProgressReportSchema: GenMessage<ProgressReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 5);
+  messageDesc(file_spillway_queues_v1_report, 7);
 
 /**
  * The most recent dead item.
@@ -416,7 +497,7 @@ export type LastDead = Message<"spillway.queues.v1.LastDead"> & {
  * Use `create(LastDeadSchema)` to create a new message.
  */
 export const LastDeadSchema: GenMessage<LastDead> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 6);
+  messageDesc(file_spillway_queues_v1_report, 8);
 
 /**
  * A pod's part in a replicated queue, as far as that pod knows.
@@ -484,7 +565,7 @@ export type ReplicationReport = Message<"spillway.queues.v1.ReplicationReport"> 
  * Use `create(ReplicationReportSchema)` to create a new message.
  */
 export const ReplicationReportSchema: GenMessage<ReplicationReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 7);
+  messageDesc(file_spillway_queues_v1_report, 9);
 
 /**
  * The ready items that limits or held keys stop now.
@@ -510,7 +591,7 @@ export type LimitedItems = Message<"spillway.queues.v1.LimitedItems"> & {
  * Use `create(LimitedItemsSchema)` to create a new message.
  */
 export const LimitedItemsSchema: GenMessage<LimitedItems> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 8);
+  messageDesc(file_spillway_queues_v1_report, 10);
 
 /**
  * A schedule. Its counts survive a change of the primary.
@@ -574,7 +655,7 @@ export type ScheduleReport = Message<"spillway.queues.v1.ScheduleReport"> & {
  * Use `create(ScheduleReportSchema)` to create a new message.
  */
 export const ScheduleReportSchema: GenMessage<ScheduleReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 9);
+  messageDesc(file_spillway_queues_v1_report, 11);
 
 /**
  * The part of a queue's history that an overview of many queues needs.
@@ -614,5 +695,5 @@ export type RecentActivity = Message<"spillway.queues.v1.RecentActivity"> & {
  * Use `create(RecentActivitySchema)` to create a new message.
  */
 export const RecentActivitySchema: GenMessage<RecentActivity> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 10);
+  messageDesc(file_spillway_queues_v1_report, 12);
 

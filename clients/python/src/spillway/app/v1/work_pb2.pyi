@@ -40,20 +40,20 @@ class ProduceRequest(_message.Message):
     def __init__(self, commands: _Optional[_Iterable[_Union[ProduceCommand, _Mapping]]] = ...) -> None: ...
 
 class ProduceCommand(_message.Message):
-    __slots__ = ("open", "add", "watch", "cancel", "acknowledge", "lookup")
+    __slots__ = ("open", "add", "watch", "cancel", "acknowledge", "call")
     OPEN_FIELD_NUMBER: _ClassVar[int]
     ADD_FIELD_NUMBER: _ClassVar[int]
     WATCH_FIELD_NUMBER: _ClassVar[int]
     CANCEL_FIELD_NUMBER: _ClassVar[int]
     ACKNOWLEDGE_FIELD_NUMBER: _ClassVar[int]
-    LOOKUP_FIELD_NUMBER: _ClassVar[int]
+    CALL_FIELD_NUMBER: _ClassVar[int]
     open: OpenProducer
     add: Add
     watch: Watch
     cancel: str
     acknowledge: str
-    lookup: Lookup
-    def __init__(self, open: _Optional[_Union[OpenProducer, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., cancel: _Optional[str] = ..., acknowledge: _Optional[str] = ..., lookup: _Optional[_Union[Lookup, _Mapping]] = ...) -> None: ...
+    call: Call
+    def __init__(self, open: _Optional[_Union[OpenProducer, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., cancel: _Optional[str] = ..., acknowledge: _Optional[str] = ..., call: _Optional[_Union[Call, _Mapping]] = ...) -> None: ...
 
 class OpenProducer(_message.Message):
     __slots__ = ("demand", "contract", "producer_id", "name")
@@ -68,7 +68,7 @@ class OpenProducer(_message.Message):
     def __init__(self, demand: _Optional[str] = ..., contract: _Optional[_Union[Contract, _Mapping]] = ..., producer_id: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
 
 class Add(_message.Message):
-    __slots__ = ("number", "request", "repeat", "confirmed_through", "idempotency_key", "ordering_key", "priority", "delay_ms", "deadline_ms", "traceparent", "fairness_key", "unique_key", "run_at_epoch_ms", "without_outcome")
+    __slots__ = ("number", "request", "repeat", "confirmed_through", "idempotency_key", "ordering_key", "priority", "delay_ms", "deadline_ms", "traceparent", "fairness_key", "unique_key", "run_at_epoch_ms", "without_outcome", "kind", "max_attempts", "keep_existing")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     REPEAT_FIELD_NUMBER: _ClassVar[int]
@@ -83,6 +83,9 @@ class Add(_message.Message):
     UNIQUE_KEY_FIELD_NUMBER: _ClassVar[int]
     RUN_AT_EPOCH_MS_FIELD_NUMBER: _ClassVar[int]
     WITHOUT_OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    MAX_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    KEEP_EXISTING_FIELD_NUMBER: _ClassVar[int]
     number: int
     request: bytes
     repeat: bool
@@ -97,7 +100,10 @@ class Add(_message.Message):
     unique_key: str
     run_at_epoch_ms: int
     without_outcome: bool
-    def __init__(self, number: _Optional[int] = ..., request: _Optional[bytes] = ..., repeat: bool = ..., confirmed_through: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., ordering_key: _Optional[str] = ..., priority: _Optional[int] = ..., delay_ms: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., fairness_key: _Optional[str] = ..., unique_key: _Optional[str] = ..., run_at_epoch_ms: _Optional[int] = ..., without_outcome: bool = ...) -> None: ...
+    kind: str
+    max_attempts: int
+    keep_existing: bool
+    def __init__(self, number: _Optional[int] = ..., request: _Optional[bytes] = ..., repeat: bool = ..., confirmed_through: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., ordering_key: _Optional[str] = ..., priority: _Optional[int] = ..., delay_ms: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., fairness_key: _Optional[str] = ..., unique_key: _Optional[str] = ..., run_at_epoch_ms: _Optional[int] = ..., without_outcome: bool = ..., kind: _Optional[str] = ..., max_attempts: _Optional[int] = ..., keep_existing: bool = ...) -> None: ...
 
 class Watch(_message.Message):
     __slots__ = ("number", "ticket")
@@ -107,39 +113,197 @@ class Watch(_message.Message):
     ticket: str
     def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ...) -> None: ...
 
-class Lookup(_message.Message):
-    __slots__ = ("number", "ticket", "cancel")
+class Call(_message.Message):
+    __slots__ = ("number", "lookup", "cancel", "list", "bulk", "set_paused", "batch")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
-    TICKET_FIELD_NUMBER: _ClassVar[int]
+    LOOKUP_FIELD_NUMBER: _ClassVar[int]
     CANCEL_FIELD_NUMBER: _ClassVar[int]
+    LIST_FIELD_NUMBER: _ClassVar[int]
+    BULK_FIELD_NUMBER: _ClassVar[int]
+    SET_PAUSED_FIELD_NUMBER: _ClassVar[int]
+    BATCH_FIELD_NUMBER: _ClassVar[int]
     number: int
-    ticket: str
-    cancel: bool
-    def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ..., cancel: bool = ...) -> None: ...
+    lookup: str
+    cancel: str
+    list: ListItems
+    bulk: Bulk
+    set_paused: bool
+    batch: BatchCall
+    def __init__(self, number: _Optional[int] = ..., lookup: _Optional[str] = ..., cancel: _Optional[str] = ..., list: _Optional[_Union[ListItems, _Mapping]] = ..., bulk: _Optional[_Union[Bulk, _Mapping]] = ..., set_paused: bool = ..., batch: _Optional[_Union[BatchCall, _Mapping]] = ...) -> None: ...
 
-class LookedUp(_message.Message):
-    __slots__ = ("number", "item", "refusal")
+class Called(_message.Message):
+    __slots__ = ("number", "item", "refusal", "page", "slice", "has_changed", "batch")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     ITEM_FIELD_NUMBER: _ClassVar[int]
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    PAGE_FIELD_NUMBER: _ClassVar[int]
+    SLICE_FIELD_NUMBER: _ClassVar[int]
+    HAS_CHANGED_FIELD_NUMBER: _ClassVar[int]
+    BATCH_FIELD_NUMBER: _ClassVar[int]
     number: int
     item: ItemStatus
     refusal: _refusal_pb2.Refusal
-    def __init__(self, number: _Optional[int] = ..., item: _Optional[_Union[ItemStatus, _Mapping]] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
+    page: ItemPage
+    slice: BulkSlice
+    has_changed: bool
+    batch: Batch
+    def __init__(self, number: _Optional[int] = ..., item: _Optional[_Union[ItemStatus, _Mapping]] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., page: _Optional[_Union[ItemPage, _Mapping]] = ..., slice: _Optional[_Union[BulkSlice, _Mapping]] = ..., has_changed: bool = ..., batch: _Optional[_Union[Batch, _Mapping]] = ...) -> None: ...
 
 class ItemStatus(_message.Message):
-    __slots__ = ("state", "attempts", "failed_attempts", "progress", "outcome")
+    __slots__ = ("state", "attempts", "failed_attempts", "progress", "outcome", "ticket", "kind", "batch", "created_epoch_ms", "request", "failure")
     STATE_FIELD_NUMBER: _ClassVar[int]
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     FAILED_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     PROGRESS_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    BATCH_FIELD_NUMBER: _ClassVar[int]
+    CREATED_EPOCH_MS_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_FIELD_NUMBER: _ClassVar[int]
     state: str
     attempts: int
     failed_attempts: int
     progress: str
     outcome: Outcome
-    def __init__(self, state: _Optional[str] = ..., attempts: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., progress: _Optional[str] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ...) -> None: ...
+    ticket: str
+    kind: str
+    batch: str
+    created_epoch_ms: float
+    request: bytes
+    failure: _refusal_pb2.Refusal
+    def __init__(self, state: _Optional[str] = ..., attempts: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., progress: _Optional[str] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ..., ticket: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., created_epoch_ms: _Optional[float] = ..., request: _Optional[bytes] = ..., failure: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
+
+class ItemFilter(_message.Message):
+    __slots__ = ("state", "kind", "batch", "fairness_key", "code", "older_than_ms", "tickets")
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    BATCH_FIELD_NUMBER: _ClassVar[int]
+    FAIRNESS_KEY_FIELD_NUMBER: _ClassVar[int]
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    OLDER_THAN_MS_FIELD_NUMBER: _ClassVar[int]
+    TICKETS_FIELD_NUMBER: _ClassVar[int]
+    state: str
+    kind: str
+    batch: str
+    fairness_key: str
+    code: str
+    older_than_ms: float
+    tickets: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, state: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., fairness_key: _Optional[str] = ..., code: _Optional[str] = ..., older_than_ms: _Optional[float] = ..., tickets: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class ListItems(_message.Message):
+    __slots__ = ("filter", "limit", "cursor")
+    FILTER_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    filter: ItemFilter
+    limit: int
+    cursor: str
+    def __init__(self, filter: _Optional[_Union[ItemFilter, _Mapping]] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
+
+class ItemPage(_message.Message):
+    __slots__ = ("items", "next")
+    ITEMS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    items: _containers.RepeatedCompositeFieldContainer[ItemStatus]
+    next: str
+    def __init__(self, items: _Optional[_Iterable[_Union[ItemStatus, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
+
+class Bulk(_message.Message):
+    __slots__ = ("action", "filter", "all", "limit", "cursor", "restart")
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    FILTER_FIELD_NUMBER: _ClassVar[int]
+    ALL_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    RESTART_FIELD_NUMBER: _ClassVar[int]
+    action: str
+    filter: ItemFilter
+    all: bool
+    limit: int
+    cursor: str
+    restart: bool
+    def __init__(self, action: _Optional[str] = ..., filter: _Optional[_Union[ItemFilter, _Mapping]] = ..., all: bool = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., restart: bool = ...) -> None: ...
+
+class BulkSlice(_message.Message):
+    __slots__ = ("counts", "skipped", "is_full", "next")
+    COUNTS_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    IS_FULL_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    counts: ItemCounts
+    skipped: int
+    is_full: bool
+    next: str
+    def __init__(self, counts: _Optional[_Union[ItemCounts, _Mapping]] = ..., skipped: _Optional[int] = ..., is_full: bool = ..., next: _Optional[str] = ...) -> None: ...
+
+class ItemCounts(_message.Message):
+    __slots__ = ("ready", "leased", "delayed", "done", "dead", "cancelled", "expired")
+    READY_FIELD_NUMBER: _ClassVar[int]
+    LEASED_FIELD_NUMBER: _ClassVar[int]
+    DELAYED_FIELD_NUMBER: _ClassVar[int]
+    DONE_FIELD_NUMBER: _ClassVar[int]
+    DEAD_FIELD_NUMBER: _ClassVar[int]
+    CANCELLED_FIELD_NUMBER: _ClassVar[int]
+    EXPIRED_FIELD_NUMBER: _ClassVar[int]
+    ready: int
+    leased: int
+    delayed: int
+    done: int
+    dead: int
+    cancelled: int
+    expired: int
+    def __init__(self, ready: _Optional[int] = ..., leased: _Optional[int] = ..., delayed: _Optional[int] = ..., done: _Optional[int] = ..., dead: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ...) -> None: ...
+
+class BatchCall(_message.Message):
+    __slots__ = ("id", "page", "is_saved")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    PAGE_FIELD_NUMBER: _ClassVar[int]
+    IS_SAVED_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    page: BatchPage
+    is_saved: bool
+    def __init__(self, id: _Optional[str] = ..., page: _Optional[_Union[BatchPage, _Mapping]] = ..., is_saved: bool = ...) -> None: ...
+
+class BatchPage(_message.Message):
+    __slots__ = ("number", "items", "next")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    ITEMS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    items: _containers.RepeatedCompositeFieldContainer[Add]
+    next: str
+    def __init__(self, number: _Optional[int] = ..., items: _Optional[_Iterable[_Union[Add, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
+
+class Batch(_message.Message):
+    __slots__ = ("is_known", "pages", "cursor", "is_sealed", "was_cancelled", "added", "open", "done", "dead", "cancelled", "expired", "is_saved")
+    IS_KNOWN_FIELD_NUMBER: _ClassVar[int]
+    PAGES_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    IS_SEALED_FIELD_NUMBER: _ClassVar[int]
+    WAS_CANCELLED_FIELD_NUMBER: _ClassVar[int]
+    ADDED_FIELD_NUMBER: _ClassVar[int]
+    OPEN_FIELD_NUMBER: _ClassVar[int]
+    DONE_FIELD_NUMBER: _ClassVar[int]
+    DEAD_FIELD_NUMBER: _ClassVar[int]
+    CANCELLED_FIELD_NUMBER: _ClassVar[int]
+    EXPIRED_FIELD_NUMBER: _ClassVar[int]
+    IS_SAVED_FIELD_NUMBER: _ClassVar[int]
+    is_known: bool
+    pages: int
+    cursor: str
+    is_sealed: bool
+    was_cancelled: bool
+    added: int
+    open: int
+    done: int
+    dead: int
+    cancelled: int
+    expired: int
+    is_saved: bool
+    def __init__(self, is_known: bool = ..., pages: _Optional[int] = ..., cursor: _Optional[str] = ..., is_sealed: bool = ..., was_cancelled: bool = ..., added: _Optional[int] = ..., open: _Optional[int] = ..., done: _Optional[int] = ..., dead: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ..., is_saved: bool = ...) -> None: ...
 
 class ProduceResponse(_message.Message):
     __slots__ = ("events",)
@@ -148,18 +312,18 @@ class ProduceResponse(_message.Message):
     def __init__(self, events: _Optional[_Iterable[_Union[ProduceEvent, _Mapping]]] = ...) -> None: ...
 
 class ProduceEvent(_message.Message):
-    __slots__ = ("opened", "added", "refused", "outcome", "looked_up")
+    __slots__ = ("opened", "added", "refused", "outcome", "called")
     OPENED_FIELD_NUMBER: _ClassVar[int]
     ADDED_FIELD_NUMBER: _ClassVar[int]
     REFUSED_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
-    LOOKED_UP_FIELD_NUMBER: _ClassVar[int]
+    CALLED_FIELD_NUMBER: _ClassVar[int]
     opened: ProducerOpened
     added: Added
     refused: AddRefused
     outcome: Outcome
-    looked_up: LookedUp
-    def __init__(self, opened: _Optional[_Union[ProducerOpened, _Mapping]] = ..., added: _Optional[_Union[Added, _Mapping]] = ..., refused: _Optional[_Union[AddRefused, _Mapping]] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ..., looked_up: _Optional[_Union[LookedUp, _Mapping]] = ...) -> None: ...
+    called: Called
+    def __init__(self, opened: _Optional[_Union[ProducerOpened, _Mapping]] = ..., added: _Optional[_Union[Added, _Mapping]] = ..., refused: _Optional[_Union[AddRefused, _Mapping]] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ..., called: _Optional[_Union[Called, _Mapping]] = ...) -> None: ...
 
 class ProducerOpened(_message.Message):
     __slots__ = ("window_commands", "window_bytes")
@@ -210,18 +374,20 @@ class WorkRequest(_message.Message):
     def __init__(self, commands: _Optional[_Iterable[_Union[WorkCommand, _Mapping]]] = ...) -> None: ...
 
 class WorkCommand(_message.Message):
-    __slots__ = ("open", "credit", "settle", "heartbeat", "drain")
+    __slots__ = ("open", "credit", "settle", "heartbeat", "drain", "save")
     OPEN_FIELD_NUMBER: _ClassVar[int]
     CREDIT_FIELD_NUMBER: _ClassVar[int]
     SETTLE_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
     DRAIN_FIELD_NUMBER: _ClassVar[int]
+    SAVE_FIELD_NUMBER: _ClassVar[int]
     open: OpenWorker
     credit: int
     settle: Settle
     heartbeat: Heartbeat
     drain: Drain
-    def __init__(self, open: _Optional[_Union[OpenWorker, _Mapping]] = ..., credit: _Optional[int] = ..., settle: _Optional[_Union[Settle, _Mapping]] = ..., heartbeat: _Optional[_Union[Heartbeat, _Mapping]] = ..., drain: _Optional[_Union[Drain, _Mapping]] = ...) -> None: ...
+    save: Save
+    def __init__(self, open: _Optional[_Union[OpenWorker, _Mapping]] = ..., credit: _Optional[int] = ..., settle: _Optional[_Union[Settle, _Mapping]] = ..., heartbeat: _Optional[_Union[Heartbeat, _Mapping]] = ..., drain: _Optional[_Union[Drain, _Mapping]] = ..., save: _Optional[_Union[Save, _Mapping]] = ...) -> None: ...
 
 class OpenWorker(_message.Message):
     __slots__ = ("capability", "contract")
@@ -232,18 +398,46 @@ class OpenWorker(_message.Message):
     def __init__(self, capability: _Optional[str] = ..., contract: _Optional[_Union[Contract, _Mapping]] = ...) -> None: ...
 
 class Settle(_message.Message):
-    __slots__ = ("delivery", "complete", "fail", "reject", "release")
+    __slots__ = ("delivery", "complete", "fail", "reject", "release", "sleep", "unknown_kind")
     DELIVERY_FIELD_NUMBER: _ClassVar[int]
     COMPLETE_FIELD_NUMBER: _ClassVar[int]
     FAIL_FIELD_NUMBER: _ClassVar[int]
     REJECT_FIELD_NUMBER: _ClassVar[int]
     RELEASE_FIELD_NUMBER: _ClassVar[int]
+    SLEEP_FIELD_NUMBER: _ClassVar[int]
+    UNKNOWN_KIND_FIELD_NUMBER: _ClassVar[int]
     delivery: int
     complete: bytes
     fail: Fail
     reject: ApplicationError
     release: str
-    def __init__(self, delivery: _Optional[int] = ..., complete: _Optional[bytes] = ..., fail: _Optional[_Union[Fail, _Mapping]] = ..., reject: _Optional[_Union[ApplicationError, _Mapping]] = ..., release: _Optional[str] = ...) -> None: ...
+    sleep: Sleep
+    unknown_kind: bool
+    def __init__(self, delivery: _Optional[int] = ..., complete: _Optional[bytes] = ..., fail: _Optional[_Union[Fail, _Mapping]] = ..., reject: _Optional[_Union[ApplicationError, _Mapping]] = ..., release: _Optional[str] = ..., sleep: _Optional[_Union[Sleep, _Mapping]] = ..., unknown_kind: bool = ...) -> None: ...
+
+class Sleep(_message.Message):
+    __slots__ = ("delay_ms", "has_only_looked")
+    DELAY_MS_FIELD_NUMBER: _ClassVar[int]
+    HAS_ONLY_LOOKED_FIELD_NUMBER: _ClassVar[int]
+    delay_ms: int
+    has_only_looked: bool
+    def __init__(self, delay_ms: _Optional[int] = ..., has_only_looked: bool = ...) -> None: ...
+
+class Save(_message.Message):
+    __slots__ = ("delivery", "checkpoint")
+    DELIVERY_FIELD_NUMBER: _ClassVar[int]
+    CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
+    delivery: int
+    checkpoint: bytes
+    def __init__(self, delivery: _Optional[int] = ..., checkpoint: _Optional[bytes] = ...) -> None: ...
+
+class Saved(_message.Message):
+    __slots__ = ("delivery", "refusal")
+    DELIVERY_FIELD_NUMBER: _ClassVar[int]
+    REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    delivery: int
+    refusal: _refusal_pb2.Refusal
+    def __init__(self, delivery: _Optional[int] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
 
 class Fail(_message.Message):
     __slots__ = ("error", "delay_ms", "hold_key_ms")
@@ -274,7 +468,7 @@ class WorkResponse(_message.Message):
     def __init__(self, events: _Optional[_Iterable[_Union[WorkEvent, _Mapping]]] = ...) -> None: ...
 
 class WorkEvent(_message.Message):
-    __slots__ = ("opened", "item", "cancellation", "refused", "suspended", "drained", "concurrency")
+    __slots__ = ("opened", "item", "cancellation", "refused", "suspended", "drained", "concurrency", "saved")
     OPENED_FIELD_NUMBER: _ClassVar[int]
     ITEM_FIELD_NUMBER: _ClassVar[int]
     CANCELLATION_FIELD_NUMBER: _ClassVar[int]
@@ -282,6 +476,7 @@ class WorkEvent(_message.Message):
     SUSPENDED_FIELD_NUMBER: _ClassVar[int]
     DRAINED_FIELD_NUMBER: _ClassVar[int]
     CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
+    SAVED_FIELD_NUMBER: _ClassVar[int]
     opened: WorkerOpened
     item: Item
     cancellation: Cancellation
@@ -289,7 +484,8 @@ class WorkEvent(_message.Message):
     suspended: _refusal_pb2.Refusal
     drained: Drained
     concurrency: int
-    def __init__(self, opened: _Optional[_Union[WorkerOpened, _Mapping]] = ..., item: _Optional[_Union[Item, _Mapping]] = ..., cancellation: _Optional[_Union[Cancellation, _Mapping]] = ..., refused: _Optional[_Union[SettleRefused, _Mapping]] = ..., suspended: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., drained: _Optional[_Union[Drained, _Mapping]] = ..., concurrency: _Optional[int] = ...) -> None: ...
+    saved: Saved
+    def __init__(self, opened: _Optional[_Union[WorkerOpened, _Mapping]] = ..., item: _Optional[_Union[Item, _Mapping]] = ..., cancellation: _Optional[_Union[Cancellation, _Mapping]] = ..., refused: _Optional[_Union[SettleRefused, _Mapping]] = ..., suspended: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., drained: _Optional[_Union[Drained, _Mapping]] = ..., concurrency: _Optional[int] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ...) -> None: ...
 
 class WorkerOpened(_message.Message):
     __slots__ = ("concurrency",)
@@ -298,7 +494,7 @@ class WorkerOpened(_message.Message):
     def __init__(self, concurrency: _Optional[int] = ...) -> None: ...
 
 class Item(_message.Message):
-    __slots__ = ("delivery", "ticket", "attempt", "request", "deadline_ms", "traceparent", "holds", "scheduled_epoch_ms", "is_last_attempt")
+    __slots__ = ("delivery", "ticket", "attempt", "request", "deadline_ms", "traceparent", "holds", "scheduled_epoch_ms", "is_last_attempt", "kind", "batch", "checkpoint", "generation")
     DELIVERY_FIELD_NUMBER: _ClassVar[int]
     TICKET_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_FIELD_NUMBER: _ClassVar[int]
@@ -308,6 +504,10 @@ class Item(_message.Message):
     HOLDS_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_EPOCH_MS_FIELD_NUMBER: _ClassVar[int]
     IS_LAST_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    BATCH_FIELD_NUMBER: _ClassVar[int]
+    CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
     delivery: int
     ticket: str
     attempt: int
@@ -317,7 +517,11 @@ class Item(_message.Message):
     holds: int
     scheduled_epoch_ms: int
     is_last_attempt: bool
-    def __init__(self, delivery: _Optional[int] = ..., ticket: _Optional[str] = ..., attempt: _Optional[int] = ..., request: _Optional[bytes] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., holds: _Optional[int] = ..., scheduled_epoch_ms: _Optional[int] = ..., is_last_attempt: bool = ...) -> None: ...
+    kind: str
+    batch: str
+    checkpoint: bytes
+    generation: int
+    def __init__(self, delivery: _Optional[int] = ..., ticket: _Optional[str] = ..., attempt: _Optional[int] = ..., request: _Optional[bytes] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., holds: _Optional[int] = ..., scheduled_epoch_ms: _Optional[int] = ..., is_last_attempt: bool = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., checkpoint: _Optional[bytes] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class Cancellation(_message.Message):
     __slots__ = ("delivery", "reason")

@@ -1,0 +1,180 @@
+/** Responds to the `call` commands of one `Produce` stream. work.proto describes them. */
+import type {
+  BatchCall,
+  Call,
+  Called,
+  ItemStatus,
+  Outcome,
+} from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { refusalMessage, unexpectedCommand } from "../../../http/grpc/opening-handler.ts";
+import { apiLimits } from "../../../http/limits.ts";
+import { refusal, type Result } from "../../../refusals/refusal.ts";
+import { parseTicket } from "../../core/ticket.ts";
+import { pageBytes } from "../../queue/item-validation.ts";
+import { cursorAfter, listedBytes } from "../../service/item-pages.ts";
+import type { ItemInfo, ItemsPage, WorkService } from "../../service/work-service.ts";
+import { readBulk, readQuery, sliceMessage } from "../../wire/call-messages.ts";
+import type { ProgramContract } from "./program-contract.ts";
+
+interface Response {
+  readonly kind: Called["kind"];
+  /** The size of its payloads. */
+  readonly sizeBytes?: number;
+}
+
+export class ProducerCalls {
+  readonly #work: WorkService;
+  readonly #demand: string;
+  readonly #contract: ProgramContract;
+  /** The size of the pages that have no response yet. */
+  #pageBytes = 0;
+
+  constructor(work: WorkService, demand: string, contract: ProgramContract) {
+    this.#work = work;
+    this.#demand = demand;
+    this.#contract = contract;
+  }
+
+  async respond(call: Call["kind"]): Promise<Response> {
+    const [work, demand] = [this.#work, this.#demand];
+    switch (call.case) {
+      case "lookup":
+      case "cancel": {
+        const { value: ticket } = call;
+        const found =
+          this.refuseForeign(ticket) ??
+          (await (call.case === "cancel" ? work.cancel(ticket) : work.item(ticket)));
+        return responseOf(found, (it) => ({
+          kind: { case: "item", value: this.#statusOf(it) },
+          sizeBytes: outcomeBytes(found) + (it.request?.length ?? 0),
+        }));
+      }
+      case "list": {
+        const query = readQuery(call.value);
+        const page = query.ok ? await work.items(demand, query.value) : query;
+        return responseOf(page, (it) => this.#pageResponse(it));
+      }
+      case "bulk": {
+        const bulk = readBulk(call.value);
+        const slice = bulk.ok ? await work.bulk(demand, bulk.value, "demand") : bulk;
+        return responseOf(slice, (it) => ({ kind: { case: "slice", value: sliceMessage(it) } }));
+      }
+      case "setPaused":
+        return responseOf(await work.setPaused(demand, call.value, "demand"), (it) => ({
+          kind: { case: "hasChanged", value: it.hasChanged },
+        }));
+      case "batch":
+        return responseOf(await this.#batch(call.value), (value) => ({
+          kind: { case: "batch", value },
+        }));
+      case undefined:
+        return { kind: { case: "refusal", value: refusalMessage(unexpectedCommand) } };
+    }
+  }
+
+  /** The program would decode the result of another Demand with the wrong contract. */
+  refuseForeign(ticket: string): Result<never> | undefined {
+    const demand = this.#demand;
+    if ((parseTicket(ticket)?.demand ?? demand) === demand) return undefined;
+    return refusal("UNKNOWN_TICKET", `The Demand ${demand} has no item with this ticket.`);
+  }
+
+  async #batch(call: BatchCall): ReturnType<WorkService["batch"]> {
+    const { items = [] } = call.page ?? {};
+    const sizeBytes = pageBytes(items);
+    if (sizeBytes > 0 && this.#pageBytes >= apiLimits.windowBytes) return tooManyPages;
+    const contract = this.#contract.current();
+    if (!contract.ok) return contract;
+    for (const [index, add] of items.entries()) {
+      const request = this.#contract.accept(contract.value, add.request);
+      if (request.ok) add.request = request.value;
+      else
+        return refusal(
+          request.refusal.code,
+          `Item ${index} of the page: ${request.refusal.detail}`,
+        );
+    }
+    this.#pageBytes += sizeBytes;
+    const result = await this.#work.batch(this.#demand, call);
+    this.#pageBytes -= sizeBytes;
+    return result;
+  }
+
+  #pageResponse({ items, more }: ItemsPage): Response {
+    const last = more ? items.at(-1) : undefined;
+    const value = {
+      $typeName: "spillway.app.v1.ItemPage",
+      items: items.map((it) => this.#statusOf(it)),
+      next: last && cursorAfter(last),
+    } as const;
+    const sizeBytes = items.reduce((sum, it) => sum + listedBytes(it) + listedItemBytes, 0);
+    return { kind: { case: "page", value }, sizeBytes };
+  }
+
+  #statusOf(item: ItemInfo): ItemStatus {
+    const { ticket, state, kind, batch, request, failure, progress, outcome } = item;
+    const { nowMs, nowEpochMs } = this.#work.clocks();
+    return {
+      $typeName: "spillway.app.v1.ItemStatus",
+      ticket,
+      state,
+      kind,
+      batch,
+      request,
+      attempts: item.acquired,
+      failedAttempts: item.failed,
+      progress: progress?.text,
+      outcome: outcome && outcomeOf(0n, ticket, { ok: true, value: item }),
+      createdEpochMs: Math.round(nowEpochMs - (nowMs - item.createdAtMs)),
+      failure: failure && { $typeName: "spillway.app.v1.Refusal", ...failure, retryAfterMs: 0 },
+    };
+  }
+}
+
+/** An upper bound on an item's other fields in a list. */
+const listedItemBytes = 2_048;
+
+const tooManyPages = {
+  ok: false,
+  refusal: {
+    code: "TOO_MANY_WAITERS",
+    detail: `Pages of more than ${apiLimits.windowBytes} bytes wait for the queue. Try again later.`,
+    retryAfterMs: 100,
+  },
+} as const;
+
+function responseOf<T>(result: Result<T>, of: (value: T) => Response): Response {
+  if (result.ok) return of(result.value);
+  return { kind: { case: "refusal", value: refusalMessage(result.refusal) } };
+}
+
+export function outcomeOf(number: bigint, ticket: string, found: Result<ItemInfo>): Outcome {
+  const item = found.ok ? found.value : undefined;
+  return {
+    $typeName: "spillway.app.v1.Outcome",
+    number,
+    ticket,
+    run: item?.outcome?.run ?? 1,
+    provider: item?.provider ?? "",
+    kind: kindOf(found),
+  };
+}
+
+export function outcomeBytes(found: Result<ItemInfo>): number {
+  const outcome = found.ok ? found.value.outcome : undefined;
+  if (outcome?.kind === "result") return outcome.result.length;
+  return outcome?.kind === "error" ? 3 * (outcome.error.message + outcome.error.details).length : 0;
+}
+
+function kindOf(found: Result<ItemInfo>): Outcome["kind"] {
+  if (!found.ok) return { case: "system", value: refusalMessage(found.refusal) };
+  const { outcome } = found.value;
+  if (outcome === undefined) return { case: undefined };
+  if (outcome.kind === "result") return { case: "result", value: outcome.result };
+  return outcome.kind === "error"
+    ? { case: "error", value: { $typeName: "spillway.app.v1.ApplicationError", ...outcome.error } }
+    : {
+        case: "system",
+        value: { $typeName: "spillway.app.v1.Refusal", ...outcome.system, retryAfterMs: 0 },
+      };
+}

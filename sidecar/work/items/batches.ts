@@ -1,0 +1,237 @@
+/**
+ * A batch is a group of items that another item, its *parent*, adds and then waits for.
+ *
+ * **Problem.** The usual design decrements a counter at each child's end, and wakes the parent at
+ * zero. An event that is lost leaves the parent asleep, and one that is repeated wakes it early.
+ * Here no queue calls another, and no event wakes anybody. The parent is an ordinary item that
+ * looks, sleeps and looks again (clients/typescript/work/batch.ts).
+ *
+ * **The record** of a batch is in its children's queue. It has the number of pages, the cursor of
+ * the next one, whether the batch is sealed, and how its items have ended. It changes in the tick
+ * that changes an item, so every replica has both changes or neither. Open items are counted from
+ * the items themselves.
+ *
+ * **Pages** are added whole or not at all, and only the next one is. So a parent that has crashed,
+ * a former parent that was frozen, and a page that has changed since, repeat and skip nothing. The
+ * last page seals the batch. ../queue/batch-calls.ts says when a page fits.
+ *
+ * **Invariants.**
+ * - Never early: a look reads one committed state, so a batch that is sealed and has no open item
+ *   there has ended.
+ * - Never stuck: a parent depends on no message. A record is never evicted for room, and never ends
+ *   while it has open items. If the queue has lost it, the parent finds fewer pages than it saved.
+ */
+import type { Batch as BatchMessage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
+import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+import type { DemandReport } from "../../reports/demand-report.ts";
+import type { FinalState, Item } from "../core/item.ts";
+import type { Recorded, RestoredRecord, StateRecords } from "./state-records.ts";
+
+/** A record without open items ends this long after its last move. */
+export const batchRetentionMs = { unsaved: 7 * 86_400_000, saved: 3_600_000 } as const;
+
+/** A batch is reported after `idleMs`. A parent whose page is refused tries within `retryMs`. */
+export const stalledLimits = { idleMs: 600_000, retryMs: 120_000, reported: 10 } as const;
+
+/** The response for a batch without a record. */
+export const unknownBatch: BatchMessage = {
+  $typeName: "spillway.app.v1.Batch",
+  isKnown: false,
+  pages: 0,
+  isSealed: false,
+  wasCancelled: false,
+  isSaved: false,
+  added: 0,
+  open: 0,
+  done: 0,
+  dead: 0,
+  cancelled: 0,
+  expired: 0,
+};
+
+/** The open items of all batches of one level. */
+export interface LevelUsage {
+  items: number;
+  bytes: number;
+  /** The items by their fairness keys. No count is 0. */
+  readonly byKey: Map<string | undefined, number>;
+}
+
+class Batch implements Recorded {
+  readonly id: string;
+  readonly state = { ...unknownBatch };
+  /** Undefined while it has only open items: dead ones can be redriven after their record. */
+  sequence: number | undefined;
+  movedAtMs = -Infinity;
+  refusedAtMs = -Infinity;
+  dueMs = Infinity;
+  timerIndex = -1;
+
+  constructor(id: string) {
+    this.id = id;
+  }
+
+  fields(nowMs: number): ReturnType<Recorded["fields"]> {
+    const batchState = { ...this.state, open: 0 };
+    return { state: "batch", batch: this.id, batchState, createdMsAgo: nowMs - this.movedAtMs };
+  }
+}
+
+export class Batches {
+  readonly #records: StateRecords;
+  readonly #byId = new ChurnMap<string, Batch>();
+  /** By the first character of an id, which is its level. */
+  readonly #levels = new Map<string, LevelUsage>();
+  readonly #timers = new IndexedHeap<Batch>({
+    before: (left, right) => left.dueMs < right.dueMs,
+    indexOf: (batch) => batch.timerIndex,
+    setIndex: (batch, index) => {
+      batch.timerIndex = index;
+    },
+  });
+  #textLength = 0;
+
+  constructor(records: StateRecords) {
+    this.#records = records;
+  }
+
+  /** The memory of ids and cursors. */
+  get sizeBytes(): number {
+    return 2 * this.#textLength;
+  }
+
+  get nextDeadlineMs(): number {
+    return this.#timers.peek()?.dueMs ?? Infinity;
+  }
+
+  look(id: string): BatchMessage {
+    return { ...(this.#byId.get(id)?.state ?? unknownBatch) };
+  }
+
+  /** The usage of the batch's level. */
+  usageOf(id: string): LevelUsage {
+    const usage = this.#levels.get(id.charAt(0)) ?? { items: 0, bytes: 0, byKey: new Map() };
+    this.#levels.set(id.charAt(0), usage);
+    return usage;
+  }
+
+  /** Counts an item that has become open (1), or is no longer open (-1). */
+  countOpen({ batch: id, request, fairnessKey }: Item, change: 1 | -1): void {
+    if (id === undefined) return;
+    const [batch, usage] = [this.#batch(id), this.usageOf(id)];
+    batch.state.open += change;
+    usage.items += change;
+    usage.bytes += change * request.length;
+    const ofKey = (usage.byKey.get(fairnessKey) ?? 0) + change;
+    if (ofKey === 0) usage.byKey.delete(fairnessKey);
+    else usage.byKey.set(fairnessKey, ofKey);
+    if (batch.state.open <= 1) this.#review(batch);
+  }
+
+  /** Counts an item that has ended (1), or a dead one that is redriven (-1). A restore does not. */
+  countEnded(id: string | undefined, end: FinalState | "dead", change: 1 | -1, nowMs: number) {
+    const batch = id === undefined ? undefined : this.#byId.get(id);
+    if (batch?.sequence === undefined) return;
+    batch.state[end] = Math.max(0, batch.state[end] + change);
+    this.#moved(batch, nowMs);
+  }
+
+  /** @returns the id, which the page's items should share. */
+  addPage(id: string, page: { items: number; next: string | undefined }, nowMs: number): string {
+    const batch = this.#batch(id);
+    const { state } = batch;
+    this.#textLength += (page.next?.length ?? 0) - (state.cursor?.length ?? 0);
+    state.cursor = page.next;
+    state.pages += 1;
+    state.added += page.items;
+    state.isSealed = page.next === undefined;
+    this.#moved(batch, nowMs);
+    return batch.id;
+  }
+
+  /** Notes that its next page has found no room, so that it is reported if that goes on. */
+  refusePage(id: string, nowMs: number): void {
+    const batch = this.#batch(id);
+    batch.refusedAtMs = nowMs;
+    if (batch.sequence === undefined) this.#moved(batch, nowMs);
+    else this.#review(batch);
+  }
+
+  /** Seals a batch, even one that has no page yet. One that has ended stays as it is. */
+  cancel(id: string, nowMs: number): void {
+    const batch = this.#batch(id);
+    if (batch.state.isSealed && batch.state.open === 0) return;
+    batch.state.isSealed = batch.state.wasCancelled = true;
+    this.#moved(batch, nowMs);
+  }
+
+  /** The parent no longer needs the record. */
+  markSaved(id: string, nowMs: number): void {
+    const batch = this.#byId.get(id);
+    if (batch?.sequence === undefined || !batch.state.isSealed) return;
+    batch.state.isSaved = true;
+    this.#moved(batch, nowMs);
+  }
+
+  restore({ record, recordedAtMs, sequence }: RestoredRecord): void {
+    if (record.batch === undefined || record.batchState === undefined) return;
+    const batch = this.#batch(record.batch);
+    Object.assign(batch.state, record.batchState, { open: batch.state.open });
+    this.#textLength += batch.state.cursor?.length ?? 0;
+    batch.sequence = sequence;
+    this.#moved(batch, recordedAtMs - record.createdMsAgo);
+  }
+
+  /** Ends the records that are past their retention. */
+  expire(nowMs: number): void {
+    for (let it = this.#timers.peek(); it && it.dueMs <= nowMs; it = this.#timers.peek()) {
+      this.#records.remove(it.sequence);
+      it.sequence = undefined;
+      this.#review(it);
+    }
+  }
+
+  /** Scans all batches. */
+  stalled(nowMs: number): NonNullable<DemandReport["stalledBatches"]> {
+    const stalled = [];
+    for (const { id, state, movedAtMs, refusedAtMs } of this.#byId.values()) {
+      const waits = state.open > 0 || nowMs - refusedAtMs < stalledLimits.retryMs;
+      if (!state.isKnown || !waits || nowMs - movedAtMs < stalledLimits.idleMs) continue;
+      stalled.push({ id, open: state.open, idleSeconds: (nowMs - movedAtMs) / 1_000 });
+      if (stalled.length === stalledLimits.reported) break;
+    }
+    return stalled;
+  }
+
+  #batch(id: string): Batch {
+    const known = this.#byId.get(id);
+    if (known !== undefined) return known;
+    const batch = new Batch(id);
+    this.#byId.set(id, batch);
+    this.#textLength += id.length;
+    return batch;
+  }
+
+  #moved(batch: Batch, nowMs: number): void {
+    batch.movedAtMs = nowMs;
+    batch.state.isKnown = true;
+    batch.sequence = this.#records.put(batch, batch.sequence);
+    this.#review(batch);
+  }
+
+  /** Sets the timer of a batch, or forgets one that has neither a record nor open items. */
+  #review(batch: Batch): void {
+    const { id, state, sequence, movedAtMs, refusedAtMs } = batch;
+    if (state.open === 0 && sequence !== undefined) {
+      const retentionMs = batchRetentionMs[state.isSaved ? "saved" : "unsaved"];
+      batch.dueMs = Math.max(movedAtMs, refusedAtMs) + retentionMs;
+      this.#timers.put(batch);
+      return;
+    }
+    this.#timers.remove(batch);
+    if (state.open > 0) return;
+    this.#byId.delete(id);
+    this.#textLength -= id.length + (state.cursor?.length ?? 0);
+  }
+}

@@ -1,0 +1,105 @@
+/**
+ * Checkpoints let a long job go on where its last attempt has stopped.
+ *
+ * An item has one, which is a part of its record. Only the live lease writes it, and the provider
+ * hears of that only after the commit, so each later delivery has every acknowledged checkpoint. A
+ * retry and a redrive keep it. It ends with the item, unless that is dead.
+ *
+ * **Progress is not failure.** A new checkpoint restarts `maxRuntime`. An attempt that ends with
+ * another checkpoint than it began with restarts the count of failures, and its own failure is the
+ * first. `maxFailures` ends a job that always saves something and then fails.
+ *
+ * **Memory.** Checkpoints do not count towards `queue.maxBytes`, but they are charged. Adds may
+ * fill the whole limit of a pod, so checkpoints need its reserve (../core/memory-charge.ts). A first
+ * one may use half of it, and one that grows all. If all had to grow beyond that, none could ever
+ * end, so a few items may overdraw until they end. Any other is refused, and its worker gives the
+ * item back.
+ */
+import { type Checkpoint, checkpointBytes, type Item } from "../core/item.ts";
+
+/** Up to this total, no checkpoint lacks memory. So one full queue does not stop the others. */
+const exemptBytes = 1_048_576;
+
+const maxOverdrawnItems = 16;
+
+const none: Checkpoint = {
+  data: new Uint8Array(0),
+  generation: 0,
+  earlierFailures: 0,
+  hashBefore: undefined,
+  savedAtMs: 0,
+};
+
+/** The checkpoints of a queue's open items. */
+export class Checkpoints {
+  readonly #overdrawn = new Set<Item>();
+  #sizeBytes = 0;
+
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
+
+  /** Counts an item that has become open. */
+  join(item: Item): void {
+    this.#sizeBytes += checkpointBytes(item);
+  }
+
+  leave(item: Item): void {
+    this.#sizeBytes -= checkpointBytes(item);
+    this.#overdrawn.delete(item);
+  }
+
+  /**
+   * Whether the item's checkpoint may get this size.
+   * @param fits says whether more bytes fit into this part of the reserve.
+   */
+  admits(item: Item, sizeBytes: number, fits: (bytes: number, usable: number) => boolean): boolean {
+    const beforeBytes = checkpointBytes(item);
+    const bytes = sizeBytes - beforeBytes;
+    if (bytes <= 0 || this.#sizeBytes + bytes <= exemptBytes) return true;
+    if (beforeBytes === 0) return fits(bytes, 1 / 2);
+    if (fits(bytes, 1)) return true;
+    if (this.#overdrawn.size < maxOverdrawnItems) this.#overdrawn.add(item);
+    return this.#overdrawn.has(item);
+  }
+
+  /** Replaces the checkpoint of a leased item. @returns false if it already had this one. */
+  save(item: Item, data: Uint8Array, nowMs: number): boolean {
+    const before = item.checkpoint ?? none;
+    if (data.length === before.data.length && data.every((it, at) => it === before.data[at])) {
+      return false;
+    }
+    const hashBefore = before.hashBefore ?? hashOf(before);
+    item.checkpoint = { ...before, data, hashBefore, savedAtMs: nowMs };
+    this.#sizeBytes += data.length - before.data.length;
+    return true;
+  }
+
+  /** Call it when an attempt ends, before its failure is counted. */
+  countProgress(item: Item): void {
+    const { checkpoint } = item;
+    if (checkpoint?.hashBefore === undefined) return;
+    const hasProgress = checkpoint.hashBefore !== hashOf(checkpoint);
+    const earlierFailures = checkpoint.earlierFailures + (hasProgress ? item.failed : 0);
+    item.checkpoint = { ...checkpoint, earlierFailures, hashBefore: undefined };
+    if (hasProgress) item.failed = 0;
+  }
+}
+
+/** The checkpoint with which a dead item begins its next run. */
+export function checkpointOfNextRun({ checkpoint }: Item, restarts: boolean): Item["checkpoint"] {
+  if (restarts) return { ...none, generation: (checkpoint?.generation ?? 0) + 1 };
+  return checkpoint && { ...checkpoint, earlierFailures: 0, hashBefore: undefined };
+}
+
+/** The failures of the item's run, also those that progress has followed. */
+export function allFailures({ failed, checkpoint }: Item): number {
+  return failed + (checkpoint?.earlierFailures ?? 0);
+}
+
+/** The hash is FNV-1a. A collision only leaves the count of failures as it is. */
+function hashOf({ data }: Checkpoint): number {
+  let hash = 0x811c9dc5;
+  for (const byte of data) hash = Math.imul(hash ^ byte, 0x01000193);
+  return hash >>> 0;
+}

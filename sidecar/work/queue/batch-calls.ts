@@ -1,0 +1,145 @@
+/**
+ * Handles the calls about batches, and decides when a page fits. ../items/batches.ts explains
+ * batches.
+ *
+ * **Shares.** The items of batches may fill half of a queue, by each of its limits. Each level of
+ * nesting may fill half of what the levels above it must leave: a half, a quarter, an eighth and a
+ * sixteenth. So a fan-out keeps no other add out, and parents never take the room of their children.
+ * A page that does not fit is refused, and never waits. Its parent sleeps and tries again.
+ *
+ * **No deadlock.** Ordinary items may fill the whole queue, and all may be parents. So a page whose
+ * level is empty needs only its share, and may exceed the limits of the queue.
+ */
+import type { Add, Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { parseBatchId } from "../core/batch-id.ts";
+import { chargeOf, type Growth, recordBytes } from "../core/memory-charge.ts";
+import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
+import type { DemandInput } from "./demand-events.ts";
+import type { DemandState } from "./demand-state.ts";
+import { validateBatchCall, validatePageSize } from "./item-validation.ts";
+import { fitsReserve, fullRetryMs, hasMemory, isWithin } from "./queue-full.ts";
+
+type BatchInput = Extract<DemandInput, { readonly type: "batch" }>;
+
+/** The items that want to join a batch. */
+export interface BatchGrowth extends Growth {
+  /** Their numbers by fairness key. */
+  readonly byKey: ReadonlyMap<string | undefined, number>;
+}
+
+/** @param accept adds one item of the page to the queue. */
+export function handleBatch(
+  state: DemandState,
+  input: BatchInput,
+  accept: (add: Add, batch: string) => void,
+  nowMs: number,
+): WorkResult<Batch> {
+  const { batches } = state.store;
+  const { id, page, isSaved } = input.batch;
+  const nowEpochMs = state.components.calendar?.nowEpochMs() ?? 0;
+  const { pages, isSealed } = batches.look(id);
+  const isNext = page?.number === pages && !isSealed;
+  // A repeat gets the record, whatever has become of its items or of the limits.
+  const call = isNext ? input.batch : { ...input.batch, page: undefined };
+  const invalid = validateBatchCall(call, state.options.queue, nowEpochMs);
+  if (invalid !== undefined) return refused(invalid);
+  if (isNext) {
+    const refusal = pageRefusal(state, call) ?? input.refusal;
+    const isFull = refusal?.code === "QUEUE_FULL" || refusal?.code === "STORAGE_FULL";
+    const mayRecord = pages > 0 || hasMemory(state, { items: 1, bytes: 0 });
+    if (isFull && mayRecord) batches.refusePage(id, nowMs);
+    if (refusal !== undefined) return refused(refusal);
+    const shared = batches.addPage(id, { items: page.items.length, next: page.next }, nowMs);
+    for (const add of page.items) accept(add, shared);
+  }
+  if (isSaved) batches.markSaved(id, nowMs);
+  return { ok: true, value: batches.look(id) };
+}
+
+/** Whether the level of a batch has room for more items. */
+export function fitsShare(state: DemandState, id: string, growth: BatchGrowth): boolean {
+  const [usage, share] = [state.store.batches.usageOf(id), shareOf(id)];
+  const { maxItems, maxBytes, maxItemsPerKey = Infinity } = state.options.queue;
+  const [items, bytes] = [usage.items + growth.items, usage.bytes + growth.bytes];
+  if (items > partOf(maxItems, share) || bytes > partOf(maxBytes, share)) return false;
+  for (const [key, count] of growth.byKey) {
+    if ((usage.byKey.get(key) ?? 0) + count > partOf(maxItemsPerKey, share)) return false;
+  }
+  const { heapBytes, totalBytes } = chargeOf(items * recordBytes.item, bytes);
+  const fits = ({ limit }: DemandState["memories"][number]): boolean =>
+    heapBytes <= share * limit.heapBytes && totalBytes <= share * limit.totalBytes;
+  return usage.items === 0 || state.memories.every(fits);
+}
+
+/** The refusal of an item that would wait for the ancestor that waits for it. */
+export function ancestorKeyRefusal(orderingKey: string): WorkRefusal {
+  const detail =
+    `An item of the page has the ordering key "${orderingKey}" of its parent, so each would wait ` +
+    "for the other. Use another key.";
+  return { code: "INVALID_ARGUMENT", detail, value: orderingKey };
+}
+
+function pageRefusal(state: DemandState, { id, page }: BatchCall): WorkRefusal | undefined {
+  const { items = [] } = page ?? {};
+  if (items.length === 0) return undefined;
+  const byKey = new Map<string | undefined, number>();
+  for (const { fairnessKey } of items) byKey.set(fairnessKey, (byKey.get(fairnessKey) ?? 0) + 1);
+  const bytes = items.reduce((sum, { request }) => sum + request.length, 0);
+  const growth = { items: items.length, bytes, byKey };
+  const never = validateAncestorKeys(state, id, items) ?? validateShare(state, id, growth);
+  if (never !== undefined || hasRoom(state, id, growth)) return never;
+  const detail =
+    `The queue has no room for a page of ${String(items.length)} items, because batches of this ` +
+    `level may fill only 1/${String(1 / shareOf(id))} of it. Try again when items have ended.`;
+  return { code: "QUEUE_FULL", detail, retryAfterMs: fullRetryMs };
+}
+
+function hasRoom(state: DemandState, id: string, growth: BatchGrowth): boolean {
+  if (!fitsShare(state, id, growth)) return false;
+  const { store, options } = state;
+  const usage = store.batches.usageOf(id);
+  if (usage.items === 0) return hasMemory(state, growth) || fitsReserve(state, growth, 1);
+  for (const [key, count] of growth.byKey) {
+    const isKeyFull =
+      store.limiter.openItems(key) + count > (options.queue.maxItemsPerKey ?? Infinity);
+    if (isKeyFull && usage.byKey.has(key)) return false;
+  }
+  return isWithin(state, growth, options.queue) && hasMemory(state, growth);
+}
+
+/** @returns why the page would not even fit into an empty queue. */
+function validateShare(state: DemandState, id: string, growth: BatchGrowth) {
+  const { maxItems, maxBytes, maxItemsPerKey = Infinity } = state.options.queue;
+  const share = shareOf(id);
+  const validate = (unit: string, value: number, field: string, limit: number) => {
+    const cause = `, which is 1/${String(1 / share)} of queue.${field}`;
+    return validatePageSize(unit, value, partOf(limit, share), cause);
+  };
+  const mostOfKey = Math.max(...growth.byKey.values());
+  return (
+    validate("items", growth.items, "maxItems", maxItems) ??
+    validate("bytes", growth.bytes, "maxBytes", maxBytes) ??
+    validate("items of one fairness key", mostOfKey, "maxItemsPerKey", maxItemsPerKey)
+  );
+}
+
+/** Only ancestors in the same queue share their keys with the page. */
+function validateAncestorKeys({ store }: DemandState, id: string, items: readonly Add[]) {
+  let parts = parseBatchId(id);
+  for (let level = parts?.level ?? 0; parts !== undefined && level > 0; level--) {
+    const { orderingKey: key, batch = "" } = store.byTicket(parts.parentTicket) ?? {};
+    const isShared = key !== undefined && items.some(({ orderingKey }) => orderingKey === key);
+    if (isShared) return ancestorKeyRefusal(key);
+    parts = parseBatchId(batch);
+  }
+  return undefined;
+}
+
+function shareOf(id: string): number {
+  return 2 ** -(parseBatchId(id)?.level ?? 1);
+}
+
+/** Even the smallest queue takes one item of each level. */
+function partOf(limit: number, share: number): number {
+  return Math.max(1, Math.floor(limit * share));
+}

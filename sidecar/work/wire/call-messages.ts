@@ -1,0 +1,65 @@
+/** Converts the filters and bulk calls of work.proto, which programs and other pods send. */
+import type {
+  Bulk as BulkMessage,
+  BulkSlice as SliceMessage,
+  ItemFilter as FilterMessage,
+  ListItems,
+} from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { apiLimits } from "../../http/limits.ts";
+import { itemStates } from "../core/item.ts";
+import { refusalIf, refused, type WorkResult } from "../core/refusal.ts";
+import { noItems } from "../items/kinds.ts";
+import { type Bulk, bulkActions, type BulkSlice, type ItemFilter } from "../queue/demand-events.ts";
+import { validateBulk, validateFilter } from "../queue/item-validation.ts";
+import type { ItemsQuery } from "../service/work-service.ts";
+
+export function filterMessage({ tickets = [], ...fields }: ItemFilter): FilterMessage {
+  return { $typeName: "spillway.app.v1.ItemFilter", ...fields, tickets: [...tickets] };
+}
+
+export function sliceMessage({ counts, skipped, isFull, next }: BulkSlice): SliceMessage {
+  const $typeName = "spillway.app.v1.BulkSlice";
+  const message = { $typeName: "spillway.app.v1.ItemCounts", ...counts } as const;
+  return { $typeName, counts: message, skipped, isFull, next };
+}
+
+export function sliceOf(message: SliceMessage): BulkSlice {
+  const counts = noItems();
+  for (const state of itemStates) counts[state] = message.counts?.[state] ?? 0;
+  return { counts, skipped: message.skipped, isFull: message.isFull, next: message.next };
+}
+
+export function readQuery({ filter: message, limit, cursor }: ListItems): WorkResult<ItemsQuery> {
+  const filter = readFilter(message);
+  if (!filter.ok) return filter;
+  if (limit >= 1 && limit <= apiLimits.pageItems) {
+    return { ok: true, value: { filter: filter.value, limit, cursor } };
+  }
+  const detail = `limit is ${limit}. It must be from 1 to ${apiLimits.pageItems}.`;
+  return refused({ code: "INVALID_ARGUMENT", detail });
+}
+
+export function readBulk(message: BulkMessage): WorkResult<Bulk> {
+  const action = bulkActions.find((it) => it === message.action);
+  if (action === undefined) return notOneOf("action", message.action, bulkActions);
+  const filter = readFilter(message.filter);
+  if (!filter.ok) return filter;
+  const { all, limit, cursor, restart } = message;
+  const bulk = { action, filter: filter.value, all, limit, cursor, restart };
+  return refusalIf(validateBulk(bulk)) ?? { ok: true, value: bulk };
+}
+
+function readFilter(message: FilterMessage | undefined): WorkResult<ItemFilter> {
+  const { state: name, kind, batch, fairnessKey, code, olderThanMs, tickets = [] } = message ?? {};
+  const state = itemStates.find((it) => it === name);
+  if (name !== undefined && state === undefined) return notOneOf("state", name, itemStates);
+  const named = tickets.length > 0 ? tickets : undefined;
+  const filter = { state, kind, batch, fairnessKey, code, olderThanMs, tickets: named };
+  return refusalIf(validateFilter(filter)) ?? { ok: true, value: filter };
+}
+
+function notOneOf(field: string, value: string, allowed: readonly string[]): WorkResult<never> {
+  const shown = JSON.stringify(value.slice(0, 80).toWellFormed());
+  const detail = `${field} is ${shown}. It must be one of these: ${allowed.join(", ")}.`;
+  return refused({ code: "INVALID_ARGUMENT", detail });
+}
