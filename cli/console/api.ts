@@ -42,7 +42,8 @@ export interface Changes {
   readonly "end-sessions": SessionFilter & { readonly handle?: string };
 }
 
-export type ItemAction = "cancel" | "redrive" | "discard";
+/** `restart` is a redrive that clears the checkpoint. */
+export type ItemAction = "cancel" | "redrive" | "restart" | "discard";
 
 /** The response to every change. */
 export interface ChangeResult {
@@ -219,12 +220,16 @@ export type ItemState = "ready" | "delayed" | "leased" | "done" | "dead" | "canc
 export interface ItemFilter {
   readonly demand?: string;
   readonly state?: ItemState;
+  readonly kind?: string;
+  /** The id of a batch. */
+  readonly batch?: string;
+  readonly fairnessKey?: string;
   /** Any key of an item. */
   readonly key?: string;
   readonly code?: string;
   /** A worker that has run one of the item's attempts. */
   readonly worker?: string;
-  /** A key, the name of a Demand, the end of a ticket, or a part of an error. */
+  /** A key, a kind, the name of a Demand, the end of a ticket, or a part of an error. */
   readonly search?: string;
 }
 
@@ -245,6 +250,9 @@ export interface ItemRow {
   /** The pod whose queue has it. */
   readonly pod: string;
   readonly state: ItemState;
+  readonly kind?: string;
+  /** The id of the batch that has added it. */
+  readonly batch?: string;
   readonly createdAtMs: number;
   readonly priority: number;
   /** The number of attempts that have begun. */
@@ -260,6 +268,8 @@ export interface ItemRow {
   readonly code?: string;
   readonly message?: string;
   readonly waitsForRetry?: boolean;
+  /** Absent if it has no checkpoint. */
+  readonly checkpointBytes?: number;
   /** The start of the request. Only a list has it. */
   readonly preview?: string;
 }

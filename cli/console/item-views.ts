@@ -68,11 +68,11 @@ export async function readItems(
 /** The numbers on the tabs, and the entries of the menus. No pod is asked for them. */
 export function listControls(
   { demands, sidecars }: SourceStatus,
-  { demand, key, code, worker, search }: ItemFilter,
+  { demand, state: _state, ...others }: ItemFilter,
 ): Pick<ItemList, "counts" | "choices"> {
   const workers = sidecars.filter(({ report }) => report.ok && report.capabilities.length > 0);
   const choices = { demand: demands.map((it) => it.name), worker: workers.map((it) => it.name) };
-  if ((key ?? code ?? worker ?? search) !== undefined) return { choices };
+  if (Object.values(others).some((it) => it !== undefined)) return { choices };
   const queues = queuesByDemand(sidecars);
   const known = demands
     .filter(({ name, numbers }) => name === (demand ?? name) && numbers === "live")

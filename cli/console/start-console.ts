@@ -27,6 +27,9 @@ const optional = <T>(schema: z.ZodType<T>) =>
 const itemsQuery = z.object({
   demand: optional(text),
   state: optional(z.enum(itemStates)),
+  kind: optional(text),
+  batch: optional(text),
+  fairnessKey: optional(text),
   key: optional(text),
   code: optional(text),
   worker: optional(text),
@@ -72,7 +75,7 @@ function readRoutes(source: ConsoleSource, isReadOnly: boolean): Routes["reads"]
 }
 
 function changeRoutes(source: ConsoleSource): Routes["changes"] {
-  const action = z.enum(["cancel", "redrive", "discard"]);
+  const action = z.enum(["cancel", "redrive", "restart", "discard"]);
   const handle = text.refine((it) => it !== "all", "Leave it out to end all").optional();
   return {
     "change-items": route(

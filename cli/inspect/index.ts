@@ -66,6 +66,7 @@ export {
 export { withQueue } from "./replication-status.ts";
 export { fetchReport, type SidecarReport } from "./sidecar-report.ts";
 export { fetchVersion, type SidecarVersion } from "./sidecar-version.ts";
+export { parseCheckpoint, type SavedProgress, type SavedStep } from "./steps.ts";
 export { type StatusSections, formatSection, formatStatus, oneLine } from "./status-text.ts";
 export { sumTier, type TierStatus } from "./tier-status.ts";
 export {

@@ -77,6 +77,9 @@ const item = z.object({
   ticket: z.string(),
   demand: z.string(),
   state: z.enum(itemStates),
+  kind: z.string().optional(),
+  /** The id of the batch that has added it. */
+  batch: z.string().optional(),
   createdAtMs: z.number(),
   priority: z.number(),
   /** The attempts of this run that have begun. */
@@ -92,6 +95,8 @@ const item = z.object({
   code: z.string().optional(),
   message: z.string().optional(),
   waitsForRetry: z.boolean().optional(),
+  /** Absent if it has no checkpoint. */
+  checkpointBytes: z.number().optional(),
   /** The start of the request as JSON: 120 characters in a list, and otherwise the first KiB. */
   preview: z.string().optional(),
 });
@@ -130,8 +135,13 @@ const payload = z.object({
   isTruncated: z.boolean(),
 });
 
-/** A queue has the request of an open or dead item, and the first KiB of any other. */
-const payloads = z.object({ request: payload.optional(), result: payload.optional() });
+const payloads = z.object({
+  /** A queue has the request of an open or dead item, and the first KiB of any other. */
+  request: payload.optional(),
+  result: payload.optional(),
+  /** In base64. steps.ts reads it. */
+  checkpoint: z.string().optional(),
+});
 
 /** A ticket whose item the sidecar does not have is in neither list. */
 const itemChanges = z.object({
@@ -153,12 +163,18 @@ export type ReportedChanges = z.output<typeof itemChanges>;
 export interface QueueItemsQuery {
   readonly demand?: string | undefined;
   readonly state?: ReportedItem["state"] | undefined;
-  /** A key of any kind. */
+  /** The empty string selects the items without a kind. */
+  readonly kind?: string | undefined;
+  readonly batch?: string | undefined;
+  /** The empty string selects the items without a fairness key. */
+  readonly fairnessKey?: string | undefined;
+  readonly olderThanMs?: number | undefined;
+  /** Any key of the item. */
   readonly key?: string | undefined;
   readonly code?: string | undefined;
   /** The node id of a worker that has run one of the last attempts. */
   readonly worker?: string | undefined;
-  /** A key, the name of a Demand, the end of a ticket, or a part of an error. */
+  /** A key, a kind, the name of a Demand, the end of a ticket, or a part of an error. */
   readonly search?: string | undefined;
   /** From an earlier response. After a restart or a failover: INVALID_ARGUMENT. */
   readonly cursor?: string | undefined;
@@ -218,15 +234,19 @@ export function fetchItem(
 export function fetchPayloads(
   endpoint: Endpoint,
   ticket: string,
+  only?: "checkpoint",
 ): Promise<Fetched<ReportedPayloads>> {
-  const path = `/v1/queues/items/${encodeURIComponent(ticket)}/payloads`;
+  const path = `/v1/queues/items/${encodeURIComponent(ticket)}/payloads${queryString({ only })}`;
   return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, payloads);
 }
 
-/** Changes those of up to 100 items that this sidecar has. They may be of several Demands. */
+/**
+ * Changes those of up to 100 items that this sidecar has. They may be of several Demands. `restart`
+ * is a redrive that clears the checkpoint.
+ */
 export function changeItems(
   endpoint: Endpoint,
-  action: "cancel" | "redrive" | "discard",
+  action: "cancel" | "redrive" | "restart" | "discard",
   tickets: readonly string[],
 ): Promise<Fetched<ReportedChanges>> {
   const [path, body] = ["/v1/queues/changes", JSON.stringify({ action, tickets })];

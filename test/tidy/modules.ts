@@ -351,6 +351,8 @@ export const modules: readonly Module[] = [
       // To refuse the schedules that a sidecar would refuse.
       "sidecar/contract/contract.ts",
       "sidecar/contract/encode-schedules.ts",
+      // To show the results of steps with all their digits.
+      "sidecar/contract/exact-json.ts",
       // To find queues on disks that no sidecar reads.
       "sidecar/work/log/write-ahead-log.ts",
       // What `spillway/relief` exports.

@@ -35,6 +35,7 @@ export interface ItemRow {
   readonly code: string | undefined;
   readonly message: string | undefined;
   readonly waitsForRetry: boolean;
+  readonly checkpointBytes: number | undefined;
   readonly preview: string | undefined;
 }
 
@@ -53,7 +54,10 @@ export interface RowPage {
   readonly next: { readonly cursor: string; readonly createdAtMs: number } | undefined;
 }
 
-export type ItemAction = "cancel" | "redrive" | "restart" | "discard";
+/** `restart` is a redrive that clears the checkpoint. */
+export const itemActions = ["cancel", "redrive", "restart", "discard"] as const;
+
+export type ItemAction = (typeof itemActions)[number];
 
 export interface ItemChanges {
   readonly changed: readonly string[];

@@ -11,9 +11,15 @@ import { sendWithinBudget } from "../../../http/server/program-budget.ts";
 import { notConfigured, type Result } from "../../../refusals/refusal.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
 import { maxKeyLength } from "../../../../runtime/pure/item-key.ts";
+import { batchLimits } from "../../core/batch-id.ts";
 import { maxExcerptBytes } from "../../core/limits.ts";
 import { historyLayout } from "../../items/queue-history.ts";
-import type { ItemAction, OwnQueueService, RowQuery } from "../../service/own-queue-service.ts";
+import {
+  type ItemAction,
+  itemActions,
+  type OwnQueueService,
+  type RowQuery,
+} from "../../service/own-queue-service.ts";
 import { payloadBytesOf } from "./item-json.ts";
 import { itemStateSchema, ticketSchema } from "./item-schemas.ts";
 import type { WorkContext } from "./work-context.ts";
@@ -55,8 +61,17 @@ export function activityRoute(app: FastifyInstance, context: OwnQueuesContext): 
 export function ownItemRoutes(app: FastifyInstance, context: OwnQueuesContext): void {
   const querystring = closedObject({
     ...pageQuerySchema.properties,
-    ...{ demand: nameSchema, state: itemStateSchema },
-    ...{ key: text, code: text, worker: text, search: text },
+    demand: nameSchema,
+    state: itemStateSchema,
+    // The empty string selects the items without a kind, or without a fairness key.
+    kind: { ...text, minLength: 0 },
+    fairnessKey: { ...text, minLength: 0 },
+    batch: { ...text, maxLength: batchLimits.idLength },
+    code: text,
+    olderThanMs: { type: "integer", minimum: 0 },
+    key: text,
+    worker: text,
+    search: text,
   });
   app.get<{ Querystring: RowQuery }>(
     "/v1/queues/items",
@@ -76,7 +91,7 @@ export function ownItemRoutes(app: FastifyInstance, context: OwnQueuesContext): 
         value: { messages: queues.errorMessages(query.demand) },
       })),
   );
-  const action = { type: "string", enum: ["cancel", "redrive", "discard"] };
+  const action = { type: "string", enum: itemActions };
   const tickets = { type: "array", maxItems: maxChangedItems, items: ticketSchema };
   app.post<{ Body: { action: ItemAction; tickets: string[] } }>(
     "/v1/queues/changes",
@@ -90,11 +105,18 @@ export function ownItemRoutes(app: FastifyInstance, context: OwnQueuesContext): 
 }
 
 function payloadsRoute(app: FastifyInstance, context: OwnQueuesContext): void {
-  app.get<TicketRoute>("/v1/queues/items/:ticket/payloads", ticketRoute, async (call, reply) => {
+  // The console polls the checkpoint of an open page, and decoding a large request is expensive.
+  const querystring = closedObject({ only: { type: "string", enum: ["checkpoint"] } });
+  const options = { schema: { ...ticketRoute.schema, querystring } };
+  type Route = TicketRoute & { Querystring: { only?: "checkpoint" } };
+  app.get<Route>("/v1/queues/items/:ticket/payloads", options, async (call, reply) => {
     const { work, ownQueues } = context.node;
     const found = await ownQueues?.withPayloads(call.params.ticket);
     if (found?.ok !== true) return sendProblem(reply, found?.refusal ?? notConfigured);
     const { demand, state, request, outcome } = found.value;
+    const saved = found.value.checkpoint;
+    const checkpoint = saved?.length ? Buffer.from(saved).toString("base64") : undefined;
+    if (call.query.only !== undefined) return reply.send({ checkpoint });
     const isCut = outcome !== undefined && state !== "dead" && request?.length === maxExcerptBytes;
     const contract = work.contractOf("demand", demand);
     const result = outcome?.kind === "result" ? outcome.result : undefined;
@@ -103,6 +125,7 @@ function payloadsRoute(app: FastifyInstance, context: OwnQueuesContext): void {
         JSON.stringify({
           request: request && (isCut ? cutText : payloadText)(request, contract?.request),
           result: result && payloadText(result, contract?.response),
+          checkpoint,
         }),
       ),
     );

@@ -10,6 +10,7 @@ import {
   fetchPayloads,
   liftHolds,
   type OpsRequest,
+  type QueueItemsQuery,
   redriveItems,
 } from "../../../../../../cli/inspect/index.ts";
 import { fetchDemands } from "../../../../../../cli/inspect/sidecar-report.ts";
@@ -88,7 +89,8 @@ async function rig(spec: ClusterNodeSpec = { demands }) {
   const dead = await cluster.add(web, "echo", { request });
   await settle({ kind: "reject", error });
   const ready = await cluster.add(web, "echo", { request });
-  return { cluster, web, other, settle, done, dead, ready, ops: endpointOf(cluster, web) };
+  const ops = endpointOf(cluster, web);
+  return { cluster, web, other, worker, settle, done, dead, ready, ops };
 }
 
 const doneAttempts = [
@@ -209,6 +211,34 @@ describe("with a token", () => {
       next: { cursor: items[1]?.cursor, createdAtMs: items[1]?.createdAtMs },
     });
     expect(await valueOf(fetchItems(ops, { search: "a&b=ü" }))).toEqual({ items: [items[2]] });
+  });
+
+  test("a list takes the kind, the batch and the fairness key", async () => {
+    const { cluster, web, ops, ready } = await rig();
+    const ticket = await cluster.add(web, "echo", { kind: "resize", fairnessKey: "ann" });
+    const list = async (query: QueueItemsQuery) => (await valueOf(fetchItems(ops, query))).items;
+    expect(await list({ kind: "resize" })).toMatchObject([{ ticket, kind: "resize" }]);
+    expect(await list({ fairnessKey: "ann" })).toMatchObject([{ ticket }]);
+    expect(await list({ kind: "", state: "ready" })).toMatchObject([{ ticket: ready }]);
+    expect(await list({ batch: `1.${ready}.0.send` })).toEqual([]);
+  });
+
+  test("a checkpoint is shown with the payloads, until a restart clears it", async () => {
+    const { cluster, ops, worker, ready } = await rig();
+    const { lease } = await cluster.pull(worker, "echo");
+    const checkpoint = Buffer.from("secret");
+    for (const how of [
+      { kind: "save", checkpoint },
+      { kind: "reject", error },
+    ] as const) {
+      await cluster.after(worker.node.capabilities.settle(lease, how), 5_000);
+    }
+    const saved = { checkpoint: checkpoint.toString("base64") };
+    expect(await valueOf(fetchPayloads(ops, ready))).toMatchObject(saved);
+    expect(await valueOf(fetchPayloads(ops, ready, "checkpoint"))).toEqual(saved);
+    expect(await valueOf(fetchItem(ops, ready))).toMatchObject({ checkpointBytes: 6 });
+    expect((await valueOf(changeItems(ops, "restart", [ready]))).changed).toEqual([ready]);
+    expect(await valueOf(fetchPayloads(ops, ready, "checkpoint"))).toEqual({});
   });
 
   test("a cursor of another process is refused", async () => {
