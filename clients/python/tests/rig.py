@@ -97,7 +97,7 @@ class Rig:
 
     def work(
         self,
-        function: Callable[[Any], Any],
+        function: Any,
         contract: spillway.Contract | None = None,
         *,
         socket: str | None = None,

@@ -9,7 +9,7 @@ from rig import Rig, eventually
 
 import spillway
 from spillway import AddManyError, SpillwayError, _producer
-from spillway._batch import _MAX_IN_FLIGHT, _MAX_IN_FLIGHT_BYTES
+from spillway._add_many import _MAX_IN_FLIGHT, _MAX_IN_FLIGHT_BYTES
 from spillway.app.v1 import work_pb2 as pb
 
 AddMany = Callable[..., list[Any]]

@@ -8,6 +8,10 @@ from rig import WAIT_SECONDS, Rig, eventually
 from spillway import Demand, ItemStatus, JsonContract, SpillwayError, current_attempt
 
 
+def facts(item: ItemStatus | None) -> object:
+    return item and (item.state, item.attempts, item.failed_attempts, item.progress, item.outcome)
+
+
 def test_another_producer_follows_an_item_by_its_ticket(rig: Rig) -> None:
     may_end = threading.Event()
 
@@ -17,15 +21,17 @@ def test_another_producer_follows_an_item_by_its_ticket(rig: Rig) -> None:
         return 2 * number
 
     ticket, other = rig.demand().add(21), rig.demand()
-    assert other.lookup(ticket.id) == ItemStatus("ready", 0, 0, None, None)
+    assert facts(other.lookup(ticket.id)) == ("ready", 0, 0, None, None)
     rig.work(work)
-    eventually(lambda: other.lookup(ticket.id) == ItemStatus("leased", 1, 0, "half", None))
+    eventually(lambda: facts(other.lookup(ticket.id)) == ("leased", 1, 0, "half", None))
     may_end.set()
-    done = ItemStatus("done", 1, 0, None, ticket.outcome())
+    done = ("done", 1, 0, None, ticket.outcome())
 
     async def many() -> list[object]:
         async with rig.async_demand() as demand:
-            return [*await asyncio.gather(*(demand.lookup(ticket.id) for _ in range(100)))]
+            return [
+                *map(facts, await asyncio.gather(*(demand.lookup(ticket.id) for _ in range(100))))
+            ]
 
     assert asyncio.run(many()) == [done] * 100
 
@@ -42,7 +48,7 @@ def test_a_lookup_whose_response_was_lost_is_sent_again(rig: Rig) -> None:
     proxy.drops_responses = True
     with ThreadPoolExecutor(1) as pool:
         found = pool.submit(demand.lookup, ticket.id)
-        eventually(lambda: demand._producer()._sent_lookups)
+        eventually(lambda: demand._producer()._sent_calls)
         proxy.cut()
         assert found.result() is not None
 
@@ -53,7 +59,7 @@ def test_a_lookup_fails_without_its_demand_or_its_sidecar(
     unknown = Demand("unknown", JsonContract("unknown"), socket=rig.producer_socket)
     with unknown, pytest.raises(SpillwayError, match="UNKNOWN_DEMAND"):
         unknown.lookup("ticket")
-    monkeypatch.setattr("spillway._producer._LOOKUP_SECONDS", 0)
+    monkeypatch.setattr("spillway._producer._CALL_SECONDS", 0)
     with pytest.raises(SpillwayError, match="SIDECAR_UNREACHABLE"):
         rig.demand(socket=str(rig.folder / "none.sock")).lookup("ticket")
 

@@ -154,7 +154,7 @@ def test_an_add_whose_response_was_lost_is_not_doubled_and_tickets_survive(rig: 
     with ThreadPoolExecutor(2) as pool:
         unanswered = pool.submit(demand.add, "unanswered")
         cancelling = pool.submit(cancelled.cancel)
-        eventually(lambda: "unanswered" in seen and demand._producer()._sent_lookups)
+        eventually(lambda: "unanswered" in seen and demand._producer()._sent_calls)
         proxy.cut()
         assert cancelling.result()
         unanswered.result().result()

@@ -5,14 +5,12 @@ Both talk only to the sidecar of their program, whose socket is in `SPILLWAY_SOC
 to the logger `spillway`.
 """
 
+from spillway._add_options import AddOptions
 from spillway._contract import Contract, JsonContract, ProtobufContract
 from spillway._demand import (
-    AddOptions,
     AsyncDemand,
     AsyncTicket,
     Demand,
-    ItemStatus,
-    Outcome,
     Ticket,
 )
 from spillway._errors import (
@@ -24,6 +22,7 @@ from spillway._errors import (
     SpillwayError,
     WorkerError,
 )
+from spillway._items import Failure, ItemStatus, Outcome
 from spillway._worker import Attempt, Worker, current_attempt
 
 __all__ = [
@@ -36,6 +35,7 @@ __all__ = [
     "Contract",
     "Demand",
     "FailedAdd",
+    "Failure",
     "ItemStatus",
     "JsonContract",
     "Outcome",

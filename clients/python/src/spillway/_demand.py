@@ -1,127 +1,25 @@
-"""What a producer uses: Demands, tickets and outcomes."""
+"""What a producer uses: Demands and tickets."""
 
 import asyncio
-import re
 import threading
 import time
 from collections.abc import AsyncIterable, Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from contextvars import copy_context
-from dataclasses import dataclass, field
-from datetime import datetime
-from numbers import Integral
-from typing import Any, ClassVar, Generic, Self, TypedDict, TypeVar, Unpack, cast
+from typing import Any, ClassVar, Generic, Self, TypeVar, Unpack, cast
 
-from spillway._batch import Batch
+from spillway._add_many import ManyAdds
+from spillway._add_options import AddOptions, check_add_options, encode_add, pop_traceparent
 from spillway._contract import Contract, JsonContract, Request, Result
-from spillway._errors import (
-    SpillwayError,
-    check_option,
-    check_seconds,
-    cut,
-    decode_error,
-    to_ms,
-)
+from spillway._errors import SpillwayError, check_option, check_seconds, cut
+from spillway._flows import Flow, Wait, run, run_async
 from spillway._forks import forked_error, is_loading_in_uwsgi, this_process
-from spillway._producer import Entry, Lookup, Producer, closed_error
+from spillway._items import ItemStatus, Outcome, read_outcome, read_status
+from spillway._producer import Call, Entry, Producer, closed_error
 from spillway._sql import STATEMENT, Connection, parameters_of, raising_refusals, ticket_of
 from spillway._stream import MAX_COMMAND_BYTES, check_connection, socket_path
 from spillway._tracing import Span, span
 from spillway.app.v1 import work_pb2 as pb
-
-
-class AddOptions(TypedDict, total=False):
-    """The keyword arguments of an add. None is the same as leaving one out.
-
-    Each key works within one queue: by default that of the whole Demand, and with `Memory` or
-    `Disk` that of this pod.
-    """
-
-    idempotency_key: str | None
-    """Adds with the same key and request are one item. At most 256 characters."""
-    ordering_key: str | None
-    """Items with the same key run one at a time, in order. At most 256 characters."""
-    fairness_key: str | None
-    """Within a priority, keys such as tenants take turns. At most 256 characters."""
-    unique_key: str | None
-    """Replaces the request and delay of an item with this key that waits, also for a retry, and
-    gets its ticket. If that item runs, one more may wait behind it. At most 256 characters."""
-    priority: int | None
-    """From 0 to 9, and 9 is the most urgent. Default: 4."""
-    delay_seconds: float | None
-    """The item does not start before this time has passed. At most 366 days."""
-    run_at: datetime | None
-    """Instead of a delay: when the item starts, with a time zone. A past time means at once."""
-    deadline_seconds: float | None
-    """The item ends with `DEADLINE_EXCEEDED` if it has no result by then. At most 7 days more
-    than its delay."""
-    traceparent: str | None
-    """W3C trace context for the worker. Default: that of the current OpenTelemetry span."""
-    watch: bool | None
-    """Requests the outcome with the add, so it reaches the ticket even if the queue does not retain
-    it for long enough. The sidecars need memory for that until the item ends. Default: False."""
-
-
-@dataclass(frozen=True)
-class Outcome(Generic[Result]):
-    """How an item ended.
-
-    Attributes:
-        ticket: The id of the item.
-        run: 1, and one more each time that a dead item was tried again.
-        provider: The pod or program that did the work, if it is known.
-        error: Why there is no result. It is a `WorkerError` if it comes from the worker.
-    """
-
-    ticket: str
-    run: int
-    provider: str | None
-    error: SpillwayError | None
-    _value: Result | None = field(default=None, repr=False)
-
-    def result(self) -> Result:
-        """Returns the result, or raises `error`."""
-        if self.error is not None:
-            raise self.error
-        return cast(Result, self._value)
-
-
-@dataclass(frozen=True)
-class ItemStatus(Generic[Result]):
-    """An item at the moment of its lookup.
-
-    Attributes:
-        state: `ready` while it waits for a worker, `delayed` while it waits for its time, `leased`
-            while it runs, and then `done`, `dead`, `cancelled` or `expired`.
-        attempts: The attempts that have begun since it was added or last redriven.
-        failed_attempts: How many of them have failed.
-        progress: The last progress of the running attempt.
-        outcome: None until the item has finished.
-    """
-
-    state: str
-    attempts: int
-    failed_attempts: int
-    progress: str | None
-    outcome: Outcome[Result] | None
-
-
-def _read_outcome(sent: pb.Outcome, decode: Callable[[bytes], Result]) -> Outcome[Result]:
-    value: Result | None = None
-    error: SpillwayError | None = None
-    match sent.WhichOneof("kind"):
-        case "result":
-            try:
-                value = decode(sent.result)
-            except Exception as cause:
-                error = SpillwayError("INVALID_RESULT", f"The result cannot be read: {cause}.")
-        case "error":
-            error = decode_error(sent.error)
-        case _:
-            error = SpillwayError(sent.system.code, sent.system.message)
-    if error is not None:
-        error.may_be_added = True
-    return Outcome(sent.ticket, sent.run, sent.provider or None, error, value)
 
 
 class _Ticket(Generic[Result]):
@@ -165,7 +63,7 @@ class _Ticket(Generic[Result]):
     def _outcome(self, entry: Entry) -> Outcome[Result]:
         self._demand._after_call()
         if isinstance(entry.end, pb.Outcome):
-            return _read_outcome(entry.end, self._demand._contract.decode_result)
+            return read_outcome(entry.end, self._demand._contract.decode_result)
         return Outcome(self.id, 0, None, entry.end)
 
 
@@ -195,11 +93,11 @@ class Ticket(_Ticket[Result]):
 
     def done(self) -> bool:
         """Returns whether the item has ended. It asks the queue, and raises like `lookup`."""
-        return self._has_outcome() or _has_ended(self._demand._ask(self.id))
+        return self._has_outcome() or run(self._demand._has_ended(self.id))
 
     def cancel(self) -> bool:
         """Cancels the item like `Demand.cancel`."""
-        return _is_cancelled(self._demand._ask(self.id, cancels=True))
+        return run(self._demand._cancel(self.id))
 
 
 class AsyncTicket(_Ticket[Result]):
@@ -217,29 +115,20 @@ class AsyncTicket(_Ticket[Result]):
 
     async def done(self) -> bool:
         """Returns whether the item has ended, like `Ticket.done`."""
-        return self._has_outcome() or _has_ended(await self._demand._ask_async(self.id))
+        return self._has_outcome() or await run_async(self._demand._has_ended(self.id))
 
     async def cancel(self) -> bool:
         """Cancels the item like `Demand.cancel`."""
-        return _is_cancelled(await self._demand._ask_async(self.id, cancels=True))
+        return await run_async(self._demand._cancel(self.id))
 
 
-def _item_of(lookup: Lookup, *absent_codes: str) -> pb.ItemStatus | None:
+def _item_of(response: pb.Called | SpillwayError, *absent_codes: str) -> pb.ItemStatus | None:
     """Returns None for a refusal with one of the codes, and raises any other."""
-    if not isinstance(lookup.response, SpillwayError):
-        return lookup.response
-    if lookup.response.code in absent_codes:
+    if not isinstance(response, SpillwayError):
+        return response.item
+    if response.code in absent_codes:
         return None
-    raise lookup.response
-
-
-def _has_ended(lookup: Lookup) -> bool:
-    item = _item_of(lookup, "UNKNOWN_TICKET", "OUTCOME_DROPPED", "QUEUE_LOST")
-    return item is None or item.HasField("outcome")
-
-
-def _is_cancelled(lookup: Lookup) -> bool:
-    return _item_of(lookup, "ALREADY_ENDED", "OUTCOME_DROPPED") is not None
+    raise response
 
 
 def _safe_id(id: str) -> str:
@@ -253,33 +142,6 @@ def _check_timeout(timeout: float | None) -> None:
     check_option("timeout", timeout, is_valid, "a number of seconds, or None")
 
 
-def _check_add_options(options: Mapping[str, object]) -> None:
-    """Refuses what protobuf would refuse without a name. The sidecar checks the rest."""
-    if unknown := options.keys() - AddOptions.__optional_keys__:
-        raise TypeError(f"An add has no option {unknown.pop()!r}")
-    try:
-        for name, value in options.items():
-            if value is None:
-                continue
-            if name == "priority":
-                is_whole = type(value) is not bool and isinstance(value, Integral)
-                check_option(name, value, is_whole and value in range(10), "an int from 0 to 9")
-            elif name.endswith("_key") or name == "traceparent":
-                is_text = isinstance(value, str) and not _SURROGATE.search(value)
-                check_option(name, value, is_text, "a string of valid Unicode")
-            elif name == "watch":
-                check_option(name, value, isinstance(value, bool), "True or False")
-    except ValueError as cause:
-        raise SpillwayError("INVALID_ARGUMENT", f"An option is not valid: {cause}.") from None
-
-
-def _pop_traceparent(options: AddOptions) -> str | None:
-    if (traceparent := options.pop("traceparent", None)) is not None:
-        _check_add_options({"traceparent": traceparent})
-    return traceparent
-
-
-_SURROGATE = re.compile("[\ud800-\udfff]")
 _AnyTicket = TypeVar("_AnyTicket", bound=_Ticket[Any])
 
 
@@ -363,7 +225,7 @@ class _Demand(Generic[Request, Result]):
 
     def _handle(self, sent: pb.Outcome) -> object:
         assert self._on_outcome is not None
-        return self._on_outcome(_read_outcome(sent, self._contract.decode_result))
+        return self._on_outcome(read_outcome(sent, self._contract.decode_result))
 
     def _close(self, grace_seconds: float) -> None:
         check_seconds("grace_seconds", grace_seconds)
@@ -373,32 +235,40 @@ class _Demand(Generic[Request, Result]):
         if producer is not None:
             producer.close(grace_seconds)
 
-    def _ask(self, id: str, *, cancels: bool = False) -> Lookup:
-        producer, lookup = self._producer(), Lookup(_safe_id(id), cancels=cancels)
-        producer.look_up(lookup)
-        producer.wait(lookup, lookup.has_ended, None)
+    def _call(self, message: pb.Call, options: object = None) -> Flow[pb.Called | SpillwayError]:
+        """Returns the response or the refusal."""
+        if (size_bytes := message.ByteSize()) > MAX_COMMAND_BYTES:
+            limit = f"at most {MAX_COMMAND_BYTES} are allowed. Send less at once"
+            return SpillwayError(
+                "PAYLOAD_TOO_LARGE", f"The call has {size_bytes} bytes, but {limit}."
+            )
+        producer, call = self._producer(), Call(message, options)
+        producer.call(call)
+        yield Wait(
+            lambda: producer.wait(call, call.has_ended, None),
+            lambda: producer.wait_async(call, call.has_ended),
+        )
         self._after_call()
-        return lookup
+        return cast(pb.Called | SpillwayError, call.response)
 
-    async def _ask_async(self, id: str, *, cancels: bool = False) -> Lookup:
-        producer, lookup = self._producer(), Lookup(_safe_id(id), cancels=cancels)
-        producer.look_up(lookup)
-        await producer.wait_async(lookup, lookup.has_ended)
-        self._after_call()
-        return lookup
+    def _lookup(self, id: str) -> Flow[ItemStatus[Request, Result] | None]:
+        response = yield from self._call(pb.Call(lookup=_safe_id(id)))
+        item = _item_of(response, "UNKNOWN_TICKET", "OUTCOME_DROPPED")
+        return None if item is None else read_status(item, self._contract)
 
-    def _status(self, lookup: Lookup) -> ItemStatus[Result] | None:
-        if (item := _item_of(lookup, "UNKNOWN_TICKET", "OUTCOME_DROPPED")) is None:
-            return None
-        decode = self._contract.decode_result
-        outcome = _read_outcome(item.outcome, decode) if item.HasField("outcome") else None
-        progress = item.progress or None
-        return ItemStatus(item.state, item.attempts, item.failed_attempts, progress, outcome)
+    def _has_ended(self, id: str) -> Flow[bool]:
+        response = yield from self._call(pb.Call(lookup=id))
+        item = _item_of(response, "UNKNOWN_TICKET", "OUTCOME_DROPPED", "QUEUE_LOST")
+        return item is None or item.HasField("outcome")
+
+    def _cancel(self, id: str) -> Flow[bool]:
+        response = yield from self._call(pb.Call(cancel=_safe_id(id)))
+        return _item_of(response, "ALREADY_ENDED", "OUTCOME_DROPPED") is not None
 
     @contextmanager
     def _adding(self, request: Request, options: AddOptions) -> Iterator[tuple[Producer, Entry]]:
         """Sends an add. The block waits for its response."""
-        with span("send", self.name, _pop_traceparent(options)) as traced:
+        with span("send", self.name, pop_traceparent(options)) as traced:
             entry = self._entry(request, options, traced.traceparent)
             producer = self._producer()
             with self._sending(producer, lambda: [entry]):
@@ -413,7 +283,7 @@ class _Demand(Generic[Request, Result]):
         self, connection: Connection, request: Request, options: AddOptions
     ) -> Iterator[tuple[list[Any], Span]]:
         """The block runs the statement with these parameters, unless the span has a ticket."""
-        with span("send", self.name, _pop_traceparent(options)) as traced, raising_refusals():
+        with span("send", self.name, pop_traceparent(options)) as traced, raising_refusals():
             entry = self._entry(request, options, traced.traceparent)
             parameters = parameters_of(connection, self.name, request, cast(pb.Add, entry.add))
             if _Demand._stand_in is not None:
@@ -428,12 +298,12 @@ class _Demand(Generic[Request, Result]):
         each: Callable[[Request], AddOptions] | None,
         options: AddOptions,
         ticket_class: type[_AnyTicket],
-    ) -> Iterator[Batch[_AnyTicket]]:
-        """Makes a batch. The block sends it, and waits for its responses."""
+    ) -> Iterator[ManyAdds[_AnyTicket]]:
+        """The block sends the adds, and waits for their responses."""
         if isinstance(requests, str | Mapping):
             raise TypeError(f"requests must be a list of requests, not a {type(requests).__name__}")
         check_option("each", each, each is None or callable(each), "a function")
-        _check_add_options(options)
+        check_add_options(options)
         for key in ("idempotency_key", "unique_key"):
             if options.get(key) is not None:
                 raise ValueError(f"One {key} would merge all items. Let `each` return one for each")
@@ -448,15 +318,15 @@ class _Demand(Generic[Request, Result]):
                 message = f"`each` has returned no valid options: {cause!r}."
                 raise SpillwayError("ITERATION_FAILED", message) from cause
 
-        with span("send", self.name, _pop_traceparent(options)) as traced:
+        with span("send", self.name, pop_traceparent(options)) as traced:
             producer = self._producer()
-            batch = Batch(
+            adds = ManyAdds(
                 producer, entry_of, lambda it: ticket_class(self, producer, it.ticket, it)
             )
-            with self._sending(producer, batch.unanswered):
-                yield batch
-            traced.batch_size = batch.read_count
-            batch.raise_if_failed()
+            with self._sending(producer, adds.unanswered):
+                yield adds
+            traced.batch_size = adds.read_count
+            adds.raise_if_failed()
 
     @contextmanager
     def _sending(self, producer: Producer, entries: Callable[[], list[Entry]]) -> Iterator[None]:
@@ -470,43 +340,10 @@ class _Demand(Generic[Request, Result]):
         self._after_call()
 
     def _entry(self, request: Request, options: AddOptions, traceparent: str | None) -> Entry:
-        _check_add_options(options)
-        try:
-            payload = self._contract.encode_request(request)
-        except Exception as cause:
-            raise SpillwayError("INVALID_PAYLOAD", f"The item is not valid: {cause}.") from cause
-        try:
-            delay, deadline = options.get("delay_seconds"), options.get("deadline_seconds")
-            add = pb.Add(
-                request=payload,
-                idempotency_key=options.get("idempotency_key"),
-                ordering_key=options.get("ordering_key"),
-                fairness_key=options.get("fairness_key"),
-                unique_key=options.get("unique_key"),
-                priority=options.get("priority"),
-                delay_ms=None if delay is None else to_ms("delay_seconds", delay, 366),
-                run_at_epoch_ms=_epoch_ms(options.get("run_at")),
-                deadline_ms=None if deadline is None else to_ms("deadline_seconds", deadline, 373),
-                traceparent=traceparent,
-                without_outcome=not (options.get("watch") or self._on_outcome),
-            )
-        except (TypeError, ValueError) as cause:
-            raise SpillwayError("INVALID_ARGUMENT", f"An option is not valid: {cause}.") from cause
-        if (size_bytes := add.ByteSize()) > MAX_COMMAND_BYTES:
-            raise SpillwayError(
-                "PAYLOAD_TOO_LARGE",
-                f"The item has {size_bytes} bytes, but no Demand takes more than "
-                f"{MAX_COMMAND_BYTES}. Send less, for example a link to the data.",
-            )
-        return Entry(add, len(payload), options if _Demand._stand_in else None)
-
-
-def _epoch_ms(run_at: datetime | None) -> int | None:
-    if run_at is None:
-        return None
-    if not isinstance(run_at, datetime) or run_at.utcoffset() is None or run_at.timestamp() < 0:
-        raise ValueError(f"run_at is {run_at!r}. It must be a datetime with tzinfo, from 1970 on")
-    return round(run_at.timestamp() * 1000)
+        add = encode_add(self._contract, request, options, traceparent)
+        if self._on_outcome:
+            add.without_outcome = False
+        return Entry(add, len(add.request), options if _Demand._stand_in else None)
 
 
 class Demand(_Demand[Request, Result]):
@@ -539,7 +376,7 @@ class Demand(_Demand[Request, Result]):
         Args:
             connection: One of psycopg 3, or `django.db.connection`.
             request: As for `add`.
-            **options: Those of `add`, except for `unique_key`.
+            **options: Those of `add`, except for `unique_key` and `if_exists`.
 
         Raises:
             SpillwayError: For example `UNKNOWN_DEMAND` or `IDEMPOTENCY_CONFLICT`. Roll back then.
@@ -592,10 +429,10 @@ class Demand(_Demand[Request, Result]):
             AddManyError: An add has failed, or the iterable has raised. The call has stopped
                 reading and has waited for the adds in flight. The error lists every request.
         """
-        with self._adding_many(requests, each, options, Ticket) as batch:
-            for entry in batch.send(requests):
-                batch.producer.wait(entry, entry.is_answered, None)
-        return batch.tickets
+        with self._adding_many(requests, each, options, Ticket) as adds:
+            for entry in adds.send(requests):
+                adds.producer.wait(entry, entry.is_answered, None)
+        return adds.tickets
 
     def result(self, id: str, timeout: float | None = None) -> Result:
         """Waits like `Ticket.result` for an item of this Demand, whichever pod has added it.
@@ -614,9 +451,9 @@ class Demand(_Demand[Request, Result]):
         Raises:
             SpillwayError: `UNKNOWN_TICKET`, or what `lookup` raises.
         """
-        return _is_cancelled(self._ask(id, cancels=True))
+        return run(self._cancel(id))
 
-    def lookup(self, id: str) -> ItemStatus[Result] | None:
+    def lookup(self, id: str) -> ItemStatus[Request, Result] | None:
         """Reads an item of this Demand, whichever process or pod has added it, without waiting.
 
         Returns:
@@ -625,7 +462,7 @@ class Demand(_Demand[Request, Result]):
         Raises:
             SpillwayError: For example `QUEUE_AWAY`, or `SIDECAR_UNREACHABLE` after 20 s.
         """
-        return self._status(self._ask(id))
+        return run(self._lookup(id))
 
     def close(self, grace_seconds: float = 0) -> None:
         """Waits up to `grace_seconds` for the outcomes that somebody wants, and disconnects.
@@ -676,10 +513,10 @@ class AsyncDemand(_Demand[Request, Result]):
         **options: Unpack[AddOptions],
     ) -> list[AsyncTicket[Result]]:
         """Adds items like `Demand.add_many`, also from an asynchronous iterable."""
-        with self._adding_many(requests, each, options, AsyncTicket) as batch:
-            async for entry in batch.send_async(requests):
-                await batch.producer.wait_async(entry, entry.is_answered)
-        return batch.tickets
+        with self._adding_many(requests, each, options, AsyncTicket) as adds:
+            async for entry in adds.send_async(requests):
+                await adds.producer.wait_async(entry, entry.is_answered)
+        return adds.tickets
 
     async def result(self, id: str) -> Result:
         """Waits like `Demand.result`. Limit the wait with `asyncio.timeout`."""
@@ -687,11 +524,11 @@ class AsyncDemand(_Demand[Request, Result]):
 
     async def cancel(self, id: str) -> bool:
         """Cancels an item like `Demand.cancel`."""
-        return _is_cancelled(await self._ask_async(id, cancels=True))
+        return await run_async(self._cancel(id))
 
-    async def lookup(self, id: str) -> ItemStatus[Result] | None:
+    async def lookup(self, id: str) -> ItemStatus[Request, Result] | None:
         """Reads an item like `Demand.lookup`."""
-        return self._status(await self._ask_async(id))
+        return await run_async(self._lookup(id))
 
     async def close(self, grace_seconds: float = 0) -> None:
         """Disconnects like `Demand.close`."""

@@ -1,16 +1,18 @@
 """The errors that a producer gets, and those that a worker raises."""
 
 import json
+import re
 import reprlib
 from dataclasses import dataclass
-from numbers import Real
-from typing import Any
+from numbers import Integral, Real
+from typing import Any, cast
 
 from spillway._causes import chain_of, code_of, stack_of
 from spillway._contract import encode_json
 from spillway.app.v1 import work_pb2 as pb
 
 _MAX_DETAILS_BYTES = 16_384
+_SURROGATE = re.compile("[\ud800-\udfff]")
 
 
 class _CodedError(Exception):
@@ -131,6 +133,19 @@ def check_option(name: str, value: object, is_valid: bool, wanted: str) -> None:
     """Refuses a wrong option by its name."""
     if not is_valid:
         raise ValueError(f"{name} is {reprlib.repr(value)}. It must be {wanted}")
+
+
+def check_whole(name: str, value: object, least: int, most: int) -> None:
+    """Refuses what is not a whole number in a range."""
+    is_valid = type(value) is not bool and isinstance(value, Integral)
+    wanted = f"an int from {least} to {most}"
+    check_option(name, value, is_valid and least <= int(cast(int, value)) <= most, wanted)
+
+
+def check_text(name: str, value: object) -> None:
+    """Refuses what protobuf cannot send as a string."""
+    is_valid = isinstance(value, str) and not _SURROGATE.search(value)
+    check_option(name, value, is_valid, "a string of valid Unicode")
 
 
 def check_seconds(name: str, value: object) -> None:

@@ -9,8 +9,8 @@ When the stream ends, every entry returns to the backlog. One with a ticket is t
 A pending one is sent again as a repeat, which the queue recognises by the producer's id and the
 entry's number. So no add is lost or doubled.
 
-A lookup, also one that cancels, is idempotent, so it is sent again on the next stream. Lookups have
-a limit apart from the window.
+A call, such as a lookup, may be repeated, so it is sent again on the next stream. Calls have a
+limit apart from the window.
 """
 
 import asyncio
@@ -33,14 +33,15 @@ from spillway._errors import SpillwayError
 from spillway._forks import daemon, leave_child
 from spillway._stream import REMINDER_SECONDS, UNREACHABLE, Stream, log
 from spillway.app.v1 import work_pb2 as pb
+from spillway.app.v1.refusal_pb2 import Refusal
 
 UNREACHABLE_LIMIT_SECONDS = 60.0
 _PATIENCE_SECONDS = 5
-_MAX_PENDING_LOOKUPS = 32
-_LOOKUP_SECONDS = 20.0
+_MAX_PENDING_CALLS = 32
+_CALL_SECONDS = 20.0
 """A sidecar gives up on an absent queue before this time."""
 _FLUSH_SECONDS = 2.0
-"""At a close, adds and lookups get this long for their responses, even without a grace."""
+"""At a close, adds and calls get this long for their responses, even without a grace."""
 _DEFINITE_REFUSALS = (
     "QUEUE_FULL",
     "STORAGE_FULL",
@@ -80,13 +81,13 @@ class Entry:
         return self.end is not None
 
 
-class Lookup(Entry):
-    """One lookup. It is waited for like an add."""
+class Call(Entry):
+    """One call, such as a lookup. It is waited for like an add."""
 
-    def __init__(self, ticket: str, *, cancels: bool) -> None:
-        super().__init__(None)
-        self.ticket, self.cancels = ticket, cancels
-        self.response: pb.ItemStatus | SpillwayError | None = None
+    def __init__(self, message: pb.Call, options: Any = None) -> None:
+        super().__init__(None, options=options)
+        self.message = message
+        self.response: pb.Called | SpillwayError | None = None
 
     def has_ended(self) -> bool:
         return self.response is not None
@@ -127,10 +128,10 @@ class Producer(Stream):
         # The size of each pending command, by its number.
         self._pending: dict[int, int] = {}
         self._pending_bytes = 0
-        self._unsent_lookups: deque[Lookup] = deque()
-        # A lookup that has timed out stays here, because the sidecar still counts it.
-        self._sent_lookups: dict[int, Lookup] = {}
-        self._last_lookup = 0
+        self._unsent_calls: deque[Call] = deque()
+        # A call that has timed out stays here, because the sidecar still counts it.
+        self._sent_calls: dict[int, Call] = {}
+        self._last_call = 0
         self._window = pb.ProducerOpened()
         self._down_since = time.monotonic()
         self._down_reason = f"The sidecar at {socket} does not respond."
@@ -168,12 +169,12 @@ class Producer(Stream):
                     self._backlog.appendleft(entry)
             return entry
 
-    def look_up(self, lookup: Lookup) -> None:
-        """Sends a lookup."""
+    def call(self, call: Call) -> None:
+        """Sends a call."""
         with self.lock:
             if self._is_closed:
                 raise closed_error()
-            self._unsent_lookups.append(lookup)
+            self._unsent_calls.append(call)
             self._sendable.notify()
 
     def abandon(self, entries: list[Entry]) -> None:
@@ -189,7 +190,7 @@ class Producer(Stream):
                     continue
                 entry.is_abandoned = True
                 if entry.ticket:
-                    self._unsent_lookups.append(Lookup(entry.ticket, cancels=True))
+                    self._unsent_calls.append(Call(pb.Call(cancel=entry.ticket)))
                 elif not entry.was_sent:
                     self._end(entry, SpillwayError("CANCELLED", "The item was not sent."))
             self._sendable.notify()
@@ -229,7 +230,7 @@ class Producer(Stream):
             self._is_closed = True
             self._settled.wait_for(self._has_all_responses, max(grace_seconds, _FLUSH_SECONDS))
             self._settled.wait_for(self._has_wanted_outcomes, deadline - time.monotonic())
-            self._fail_lookups(closed_error())
+            self._fail_calls(closed_error())
             for entry in list(self._entries.values()):
                 self._give_up(entry, closed_error())
         self._outcomes.put(None)
@@ -257,8 +258,8 @@ class Producer(Stream):
         return True
 
     def _has_all_responses(self) -> bool:
-        lookups = (*self._unsent_lookups, *self._sent_lookups.values())
-        return not self._unanswered and all(lookup.has_ended() for lookup in lookups)
+        calls = (*self._unsent_calls, *self._sent_calls.values())
+        return not self._unanswered and all(call.has_ended() for call in calls)
 
     def _unaccepted(self) -> list[Entry]:
         return [entry for entry in self._entries.values() if not entry.is_accepted]
@@ -273,11 +274,11 @@ class Producer(Stream):
         return entry.number
 
     def _fill(self) -> bool:
-        while self._unsent_lookups and len(self._sent_lookups) < _MAX_PENDING_LOOKUPS:
-            self._last_lookup += 1
-            lookup = self._sent_lookups[self._last_lookup] = self._unsent_lookups.popleft()
-            sent = pb.Lookup(number=self._last_lookup, ticket=lookup.ticket, cancel=lookup.cancels)
-            self._outbox.append(pb.ProduceRequest(commands=[{"lookup": sent}]).SerializeToString())
+        while self._unsent_calls and len(self._sent_calls) < _MAX_PENDING_CALLS:
+            self._last_call += 1
+            call = self._sent_calls[self._last_call] = self._unsent_calls.popleft()
+            call.message.number = self._last_call
+            self._send(pb.ProduceRequest(commands=[pb.ProduceCommand(call=call.message)]))
         request = pb.ProduceRequest()
         while self._backlog and len(self._pending) < self._window.window_commands:
             entry = self._backlog[0]
@@ -322,8 +323,8 @@ class Producer(Stream):
                         self._take_refusal(entry, event.refused)
                 case "outcome":
                     self._take_outcome(event.outcome)
-                case "looked_up":
-                    self._take_lookup(event.looked_up)
+                case "called":
+                    self._take_response(event.called)
         if self._is_closed:
             self._settled.notify_all()
 
@@ -338,13 +339,10 @@ class Producer(Stream):
         else:
             del self._entries[entry.number]
         if entry.is_abandoned:
-            self._unsent_lookups.append(Lookup(ticket, cancels=True))
+            self._unsent_calls.append(Call(pb.Call(cancel=ticket)))
 
     def _take_refusal(self, entry: Entry, sent: pb.AddRefused) -> None:
-        # The sidecar names the options as JSON does.
-        message = re.sub(r"(?<=[a-z])Key\b", "_key", sent.refusal.message)
-        error = SpillwayError(sent.refusal.code, message)
-        error.retry_after_seconds = sent.refusal.retry_after_ms / 1000 or None
+        error = _error_of(sent.refusal)
         is_first = entry.add is not None and not entry.add.repeat
         error.may_be_added = (
             error.code == "QUEUE_AWAY" if is_first else error.code not in _DEFINITE_REFUSALS
@@ -360,30 +358,29 @@ class Producer(Stream):
         if entry.goes_to_handler if entry else self._is_named and outcome.number == 0:
             self._outcomes.put(outcome)
 
-    def _take_lookup(self, sent: pb.LookedUp) -> None:
-        if lookup := self._sent_lookups.pop(sent.number, None):
-            error = SpillwayError(sent.refusal.code, sent.refusal.message)
-            error.retry_after_seconds = sent.refusal.retry_after_ms / 1000 or None
-            lookup.response = sent.item if sent.HasField("item") else error
-            self._step(lookup)
+    def _take_response(self, sent: pb.Called) -> None:
+        if call := self._sent_calls.pop(sent.number, None):
+            call.response = _error_of(sent.refusal) if sent.HasField("refusal") else sent
+            self._step(call)
 
-    def _fail_lookups(self, error: SpillwayError, older_than_seconds: float = 0) -> None:
+    def _fail_calls(self, error: SpillwayError, older_than_seconds: float = 0) -> None:
         latest = time.monotonic() - older_than_seconds
-        for lookup in (*self._sent_lookups.values(), *self._unsent_lookups):
-            if not lookup.has_ended() and lookup.waiting_since <= latest:
-                lookup.response = SpillwayError(error.code, error.message)
-                self._step(lookup)
-        self._unsent_lookups = deque(it for it in self._unsent_lookups if not it.has_ended())
+        for call in (*self._sent_calls.values(), *self._unsent_calls):
+            if not call.has_ended() and call.waiting_since <= latest:
+                call.response = SpillwayError(error.code, error.message)
+                self._step(call)
+        self._unsent_calls = deque(it for it in self._unsent_calls if not it.has_ended())
 
     def _ended(self, error: SpillwayError, is_refusal: bool) -> None:
         if self._window.window_commands:
             self._down_since = time.monotonic()
         self._down_reason = error.message
         self._window, self._pending, self._pending_bytes = pb.ProducerOpened(), {}, 0
-        self._unsent_lookups += self._sent_lookups.values()
-        self._sent_lookups.clear()
+        calls = (*self._sent_calls.values(), *self._unsent_calls)
+        self._unsent_calls = deque(it for it in calls if not it.has_ended())
+        self._sent_calls.clear()
         if is_refusal:
-            self._fail_lookups(error)
+            self._fail_calls(error)
             # Only the queue can say whether it has an add that was sent, so that one waits.
             for entry in [it for it in self._unaccepted() if not it.was_sent]:
                 self._end(entry, SpillwayError(error.code, error.message))
@@ -423,8 +420,8 @@ class Producer(Stream):
                     since = max(entry.waiting_since, self._down_since)
                     if now - since >= UNREACHABLE_LIMIT_SECONDS:
                         self._give_up(entry, self._unreachable_error(entry))
-                silence = f"The sidecar has not responded to a lookup for {_LOOKUP_SECONDS:g} s."
-                self._fail_lookups(SpillwayError(UNREACHABLE, silence), _LOOKUP_SECONDS)
+                silence = f"The sidecar has not responded to a call for {_CALL_SECONDS:g} s."
+                self._fail_calls(SpillwayError(UNREACHABLE, silence), _CALL_SECONDS)
                 oldest = next(iter(self._unanswered.values()), None)
                 reason = self._down_reason
                 if self._is_open:
@@ -487,6 +484,14 @@ class Producer(Stream):
             entry.waiters.remove(waiter)
             entry.is_wanted = entry.goes_to_handler
             self._settled.notify_all()
+
+
+def _error_of(refusal: Refusal) -> SpillwayError:
+    # The sidecar names the options as JSON does.
+    message = re.sub(r"(?<=[a-z])Key\b", "_key", refusal.message)
+    error = SpillwayError(refusal.code, message)
+    error.retry_after_seconds = refusal.retry_after_ms / 1000 or None
+    return error
 
 
 def closed_error() -> SpillwayError:

@@ -14,7 +14,8 @@ from spillway.app.v1 import work_pb2 as pb
 # Durations count from the database's clock. Source: sidecar/work/postgres/sql/adds.sql.
 STATEMENT = """select spillway.add(%s::text, %s::text::jsonb, %s::int,
   coalesce(to_timestamp(%s::float8 / 1000), clock_timestamp() + %s::float8 * interval '1 ms'),
-  clock_timestamp() + %s::float8 * interval '1 ms', %s::text, %s::text, %s::text, %s::text) as id"""
+  clock_timestamp() + %s::float8 * interval '1 ms', %s::text, %s::text, %s::text, %s::text,
+  kind => %s::text, max_attempts => %s::int) as id"""
 
 _FIELDS = (
     "priority",
@@ -24,6 +25,9 @@ _FIELDS = (
     "fairness_key",
     "ordering_key",
     "idempotency_key",
+    "traceparent",
+    "kind",
+    "max_attempts",
 )
 
 # What a missing schema or grant needs, by SQLSTATE.
@@ -56,6 +60,7 @@ def parameters_of(connection: Connection, demand: str, request: object, add: pb.
         message = "An item cannot have both delay_seconds and run_at. Leave one out."
         raise SpillwayError("INVALID_ARGUMENT", message)
     given = {field.name: value for field, value in add.ListFields()}
+    given["traceparent"] = add.traceparent or None
     if isinstance(request, Message):
         text = MessageToJson(request, ensure_ascii=False)
     else:
@@ -63,7 +68,7 @@ def parameters_of(connection: Connection, demand: str, request: object, add: pb.
     if re.search(r"\\u(0000|d[89a-f])", text.replace("\\\\", ""), re.IGNORECASE):
         message = "PostgreSQL cannot store a NUL or half a surrogate pair in JSON. Remove it."
         raise SpillwayError("INVALID_PAYLOAD", message)
-    return [demand, text, *map(given.get, _FIELDS), add.traceparent or None]
+    return [demand, text, *map(given.get, _FIELDS)]
 
 
 def ticket_of(row: Any) -> str:

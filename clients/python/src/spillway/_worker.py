@@ -14,12 +14,13 @@ import asyncio
 import inspect
 import os
 import queue
+import re
 import signal
 import sys
 import threading
 import time
 import traceback
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import (
     AbstractAsyncContextManager,
@@ -50,6 +51,7 @@ from spillway._stream import MAX_COMMAND_BYTES, Stream, check_connection, log, s
 from spillway._tracing import span
 from spillway.app.v1 import work_pb2 as pb
 
+_KIND = re.compile(r"[\w.:/-]{1,64}", re.ASCII)
 _SHUTTING_DOWN = "The worker is shutting down."
 _HANG_ADVICE = "Give the function's calls a timeout, or check `current_attempt().cancelled`."
 _FLUSH_SECONDS = 4
@@ -58,6 +60,7 @@ _HUNG_SECONDS = 5.0
 """A function that still runs this long after its cancellation gets a warning."""
 _STUCK_SECONDS = 60.0
 """`Worker.run` exits when cancelled functions have held all slots for this long."""
+_MAX_WARNED_KINDS = 1_000
 _EXIT_SECONDS = 5.0
 """How long a stuck worker's process may take to exit by itself."""
 
@@ -69,6 +72,8 @@ class Attempt:
 
     Attributes:
         ticket: The id of the item, the same in every attempt.
+        kind: The `kind` of its add, or None.
+        batch_id: The batch that has added it, or None.
         capability: The name of the Capability.
         number: From 1.
         is_last_attempt: If this attempt fails, the item is dead, because the Demand's
@@ -82,8 +87,10 @@ class Attempt:
             should then raise any exception. An `async` function gets `CancelledError`.
     """
 
-    def __init__(self, stream: "_WorkStream", item: pb.Item) -> None:
+    def __init__(self, stream: "_WorkStream", item: pb.Item, handler: "_Handler") -> None:
         self.ticket = item.ticket
+        self.kind = item.kind or None
+        self.batch_id = item.batch or None
         self.capability: str = stream._name
         self.number = item.attempt
         self.is_last_attempt = item.is_last_attempt
@@ -96,7 +103,7 @@ class Attempt:
         self.deadline_seconds = item.deadline_ms / 1000 if item.HasField("deadline_ms") else None
         self.traceparent = item.traceparent or None
         self.cancelled = threading.Event()
-        self._stream, self._item = stream, item
+        self._stream, self._item, self._handler = stream, item, handler
         self._interrupt: Callable[[], object] | None = None
         self._thread_id = 0
         self._cancelled_at: float | None = None
@@ -127,23 +134,32 @@ _Middleware = Callable[
 ]
 
 
-class _Capability(NamedTuple):
-    contract: Contract
+class _Handler(NamedTuple):
     function: Callable[[Any], Any]
-    concurrency: int | None
+    contract: Contract
     context: Context
+    is_async: bool
+
+
+class _Capability(NamedTuple):
+    description: pb.Contract
+    concurrency: int | None
+    handlers: Mapping[str | None, _Handler]
+    """By kind. The one under None is the only one, and gets all kinds."""
+
+    def handler_of(self, kind: str) -> _Handler | None:
+        return self.handlers.get(None) or self.handlers.get(kind)
 
 
 class _WorkStream(Stream):
     def __init__(
         self, socket: str, name: str, capability: _Capability, middleware: _Middleware | None
     ) -> None:
-        contract, function, concurrency, self._context = capability
-        opening = pb.OpenWorker(capability=name, contract=contract.description)
+        opening = pb.OpenWorker(capability=name, contract=capability.description)
         request = pb.WorkRequest(commands=[pb.WorkCommand(open=opening)]).SerializeToString()
         super().__init__(f"Capability {name}", socket, "Work", pb.WorkResponse, request)
-        self._name, self._contract, self._function = name, contract, function
-        self._concurrency, self._middleware = concurrency, middleware
+        self._name, self._capability, self._middleware = name, capability, middleware
+        self._unknown_kinds: set[str] = set()
         self._manifest_concurrency = self._slots = self._credit = self._thread_count = 0
         self._running: set[Attempt] = set()
         # The attempts of the open stream that are not settled, by delivery.
@@ -155,7 +171,6 @@ class _WorkStream(Stream):
         self._queue: queue.SimpleQueue[Attempt | None] = queue.SimpleQueue()
         self._loop: Any = None
         self._tasks: set[asyncio.Task[None]] = set()
-        self._is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
 
     def start(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -243,7 +258,11 @@ class _WorkStream(Stream):
                     self._resize(event.concurrency)
                 case "item":
                     self._credit -= 1
-                    attempt = self._unsettled[event.item.delivery] = Attempt(self, event.item)
+                    if (handler := self._capability.handler_of(event.item.kind)) is None:
+                        self._refuse_kind(event.item)
+                        continue
+                    attempt = Attempt(self, event.item, handler)
+                    self._unsettled[event.item.delivery] = attempt
                     if self._is_grace_over:
                         self._settle(attempt, pb.Settle(release=_SHUTTING_DOWN))
                     else:
@@ -261,13 +280,23 @@ class _WorkStream(Stream):
                 case "drained":
                     self._is_drained = True
         self._running.update(attempts)
-        if not self._is_async:
-            self._start_threads(attempts)
-        elif attempts:
-            self._loop.call_soon_threadsafe(self._start_tasks, attempts)
+        if for_threads := [it for it in attempts if not it._handler.is_async]:
+            self._start_threads(for_threads)
+        if for_tasks := [it for it in attempts if it._handler.is_async]:
+            self._loop.call_soon_threadsafe(self._start_tasks, for_tasks)
+
+    def _refuse_kind(self, item: pb.Item) -> None:
+        settle = pb.Settle(delivery=item.delivery, unknown_kind=True)
+        self._send(pb.WorkRequest(commands=[pb.WorkCommand(settle=settle)]))
+        if item.kind not in self._unknown_kinds and len(self._unknown_kinds) < _MAX_WARNED_KINDS:
+            self._unknown_kinds.add(item.kind)
+            what = f"of the kind {item.kind}" if item.kind else "without a kind"
+            log.warning(
+                "The %s has no function for items %s, and gives them back.", self.title, what
+            )
 
     def _resize(self, limit: int) -> None:
-        wanted = self._concurrency or limit
+        wanted = self._capability.concurrency or limit
         if wanted > limit and limit != self._manifest_concurrency:
             log.warning(
                 f"concurrency={wanted} of the {self.title} has no effect, because its manifest "
@@ -292,22 +321,23 @@ class _WorkStream(Stream):
 
     def _start_tasks(self, attempts: list[Attempt]) -> None:
         for attempt in attempts:
-            task = self._loop.create_task(self._work_async(attempt), context=self._context.copy())
+            context = attempt._handler.context.copy()
+            task = self._loop.create_task(self._work_async(attempt), context=context)
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
 
     def _work(self) -> None:
         while (attempt := self._queue.get()) and not self.is_inherited():
-            self._context.copy().run(self._work_plain, attempt)
+            attempt._handler.context.copy().run(self._work_plain, attempt)
 
     def _work_plain(self, attempt: Attempt) -> None:
         attempt._thread_id = threading.get_ident()
         with self._attempting(attempt) as settle:
-            self._complete(settle, self._run_plain(attempt, self._request(attempt)))
+            self._complete(attempt, settle, self._run_plain(attempt, self._request(attempt)))
 
     async def _work_async(self, attempt: Attempt) -> None:
         with self._attempting(attempt) as settle, self._interruptible(attempt):
-            self._complete(settle, await self._run_async(attempt, self._request(attempt)))
+            self._complete(attempt, settle, await self._run_async(attempt, self._request(attempt)))
 
     def _run_plain(self, attempt: Attempt, request: Any) -> Any:
         """Runs the middleware in the function's thread, whose connections it may have to close."""
@@ -327,7 +357,7 @@ class _WorkStream(Stream):
 
     async def _run_async(self, attempt: Attempt, request: Any) -> Any:
         if self._middleware is None:
-            return await resolve(self._function(request))
+            return await resolve(attempt._handler.function(request))
         async with AsyncExitStack() as stack:
             around = self._middleware(request, attempt)
             if isinstance(around, AbstractAsyncContextManager):
@@ -335,7 +365,7 @@ class _WorkStream(Stream):
             else:
                 stack.enter_context(around)
             stack.push(self._leave_if_forked)
-            return await resolve(self._function(request))
+            return await resolve(attempt._handler.function(request))
         return None  # The middleware has suppressed an exception.
 
     def _leave_if_forked(self, _: object, error: BaseException | None, __: object) -> None:
@@ -345,7 +375,10 @@ class _WorkStream(Stream):
 
     def _call(self, attempt: Attempt, request: Any) -> Any:
         """Calls the function in this thread. The event loop awaits an awaitable that it returns."""
-        if not inspect.isawaitable(returned := self._function(request)) or self.is_inherited():
+        if (
+            not inspect.isawaitable(returned := attempt._handler.function(request))
+            or self.is_inherited()
+        ):
             return returned
 
         async def finish() -> Any:
@@ -372,23 +405,23 @@ class _WorkStream(Stream):
         if attempt.cancelled.is_set():
             raise asyncio.CancelledError
         try:
-            return self._contract.decode_request(attempt._item.request)
+            return attempt._handler.contract.decode_request(attempt._item.request)
         except Exception as cause:
             # The sidecar has checked the item, so another worker may be able to read it.
             message = f"A worker of the {self.title} cannot read the item: {cause}."
             raise SpillwayError("CONTRACT_MISMATCH", message) from cause
 
-    def _complete(self, settle: pb.Settle, result: Any) -> None:
+    def _complete(self, attempt: Attempt, settle: pb.Settle, result: Any) -> None:
         if self.is_inherited():
             _forks.leave_child(None)
         try:
-            payload = self._contract.encode_result(result)
+            payload = attempt._handler.contract.encode_result(result)
         except Exception as cause:
             # Another attempt would repeat the finished work, and end in the same way.
             message = f"The function has returned, but its result cannot be encoded: {cause}."
-            if self._contract.description.json:
+            if attempt._handler.contract.description.json:
                 message += " Return JSON values, or give the JsonContract an `encoder`."
-            log.error("Item %s of the %s is dead. %s", _current.get().ticket, self.title, message)
+            log.error("Item %s of the %s is dead. %s", attempt.ticket, self.title, message)
             raise RejectError("INVALID_PAYLOAD", message) from cause
         if len(payload) > MAX_COMMAND_BYTES:
             raise RejectError(
@@ -452,6 +485,8 @@ class _Decorator(Protocol[_In, _Out]):
     ) -> Callable[[_In], Awaitable[_Out]]: ...
     @overload
     def __call__(self, function: Callable[[_In], _Out], /) -> Callable[[_In], _Out]: ...
+    @overload
+    def __call__(self, by_kind: Mapping[str, Callable[[Any], Any]], /) -> object: ...
 
 
 class Worker:
@@ -490,6 +525,7 @@ class Worker:
         name: str,
         contract: Contract[Request, Result] | None = None,
         *,
+        kind: str | None = None,
         concurrency: int | None = None,
     ) -> _Decorator[Request, Result]:
         """Registers the decorated function, which takes a request and returns the result.
@@ -499,9 +535,14 @@ class Worker:
         encoded, the item is given up. After any other exception the item is tried again. Each
         attempt begins in a fresh copy of the `contextvars` in which the function was registered.
 
+        A Capability has one function for all items, or one for each kind: decorate each with its
+        `kind`, or pass a mapping from kinds to functions in place of a function. They share the
+        slots. An item of another kind, or of none, goes back without counting an attempt.
+
         Args:
             name: The name of the Capability's manifest.
             contract: The same contract as in the manifest. Default: `JsonContract(name)`.
+            kind: The function gets only the items that were added with this `kind`.
             concurrency: How many items this process works on at once. By default it follows the
                 manifest's `concurrency`, which also limits all processes of a pod together.
         """
@@ -509,16 +550,33 @@ class Worker:
         is_valid = concurrency is None or (type(concurrency) is int and concurrency >= 1)
         check_option("concurrency", concurrency, is_valid, "a whole number from 1")
 
-        def register(function: Any) -> Any:
-            check_option("function", function, callable(function), "callable")
-            if name in self._capabilities:
-                raise ValueError(f"The Capability {name} already has a function.")
+        own = contract or JsonContract(name)
+
+        def register(given: Any) -> Any:
+            by_kind = given if kind is None and isinstance(given, Mapping) else {kind: given}
+            check_option("function", given, bool(by_kind), "callable, or have a kind")
+            known = self._capabilities.get(name, _Capability(own.description, concurrency, {}))
+            handlers = dict(known.handlers)
+            for its_kind, function in by_kind.items():
+                if its_kind is not None or by_kind is given:
+                    is_kind = isinstance(its_kind, str) and bool(_KIND.fullmatch(its_kind))
+                    check_option("kind", its_kind, is_kind, "1 to 64 letters, digits and _-.:/")
+                check_option("function", function, callable(function), "callable")
+                if handlers and (its_kind is None or None in handlers or its_kind in handlers):
+                    raise ValueError(
+                        f"The Capability {name} already has a function for these items."
+                    )
+                is_async = any(
+                    map(inspect.iscoroutinefunction, (function, type(function).__call__))
+                )
+                handlers[its_kind] = _Handler(function, own, copy_context(), is_async)
+            shared = known.concurrency or concurrency
+            if own.description != known.description or concurrency not in (None, shared):
+                raise ValueError(f"All kinds of {name} must have one contract and one concurrency.")
             if self._is_serving:
-                log.warning("The Capability %s gets no items: its worker runs already.", name)
-            self._capabilities[name] = _Capability(
-                contract or JsonContract(name), function, concurrency, copy_context()
-            )
-            return function
+                log.warning("This function of %s gets no items: its worker runs already.", name)
+            self._capabilities[name] = _Capability(own.description, shared, handlers)
+            return given
 
         return register
 

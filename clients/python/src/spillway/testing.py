@@ -13,11 +13,12 @@ from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from typing import Any, Self, cast
 
+from spillway._add_options import AddOptions
 from spillway._awaitables import await_in_thread, resolve
-from spillway._contract import Contract
-from spillway._demand import AddOptions, Outcome, _Demand, _read_outcome
+from spillway._demand import _Demand
 from spillway._errors import RejectError, SpillwayError
-from spillway._producer import Entry, Lookup, Producer
+from spillway._items import Outcome, read_outcome
+from spillway._producer import Call, Entry, Producer
 from spillway._worker import Attempt, Worker, _WorkStream
 from spillway.app.v1 import work_pb2 as pb
 
@@ -52,7 +53,7 @@ class AddedItem:
     def _end(self, state: str, **kind: Any) -> object:
         """Calls `on_outcome`. Returns an awaitable if that has not finished."""
         self._entry.end = sent = pb.Outcome(ticket=self.ticket, run=1, **kind)
-        self.state, self.outcome = state, _read_outcome(sent, self._demand._contract.decode_result)
+        self.state, self.outcome = state, read_outcome(sent, self._demand._contract.decode_result)
         handler, context = self._demand._on_outcome, self._demand._context.copy()
         returned = None if handler is None else context.run(handler, self.outcome)
         return _await_in(context, returned) if inspect.isawaitable(returned) else None
@@ -115,17 +116,20 @@ class Environment:
                 yield item
 
     def _runner(self, item: AddedItem) -> "_Runner | None":
-        wanted = _route_of(item._demand._contract)
+        wanted = _route_of(item._demand._contract.description)
         for worker in self.workers:
             for name, capability in worker._capabilities.items():
-                if _route_of(capability.contract) == wanted:
+                if _route_of(capability.description) == wanted and capability.handler_of(
+                    item._add.kind
+                ):
                     return _Runner("", name, capability, worker._middleware)
         return None
 
     def _attempt(self, item: AddedItem) -> BaseException | None:
         runner = cast(_Runner, self._runner(item))
-        attempt, context = runner.begin(item, self.max_attempts), runner._context.copy()
-        if runner._is_async:
+        attempt = runner.begin(item, self.max_attempts)
+        context = attempt._handler.context.copy()
+        if attempt._handler.is_async:
             _block_on(_await_in(context, runner._work_async(attempt)))
         else:
             context.run(runner._work_plain, attempt)
@@ -135,8 +139,9 @@ class Environment:
     async def _attempt_async(self, item: AddedItem) -> BaseException | None:
         runner = cast(_Runner, self._runner(item))
         runner._loop = asyncio.get_running_loop()
-        attempt, context = runner.begin(item, self.max_attempts), runner._context.copy()
-        if runner._is_async:
+        attempt = runner.begin(item, self.max_attempts)
+        context = attempt._handler.context.copy()
+        if attempt._handler.is_async:
             await _await_in(context, runner._work_async(attempt))
         else:
             await asyncio.to_thread(context.run, runner._work_plain, attempt)
@@ -158,11 +163,14 @@ class _Runner(_WorkStream):
             attempt=item.attempts,
             is_last_attempt=self._is_last,
             request=add.request,
+            kind=add.kind,
             traceparent=add.traceparent,
             deadline_ms=add.deadline_ms or None,
             scheduled_epoch_ms=add.run_at_epoch_ms or None,
         )
-        self._running.add(attempt := Attempt(self, sent))
+        handler = self._capability.handler_of(add.kind)
+        assert handler is not None
+        self._running.add(attempt := Attempt(self, sent, handler))
         return attempt
 
     def end(self, item: AddedItem) -> object:
@@ -221,21 +229,24 @@ class _Recorder:
     def abandon(self, entries: list[Entry]) -> None:
         """Has nothing to do, because no add waits."""
 
-    def look_up(self, lookup: Lookup) -> None:
-        if (item := self._item_of(lookup.ticket)) is None:
-            lookup.response = _unknown_error()
+    def call(self, call: Call) -> None:
+        cancels = call.message.HasField("cancel")
+        if (item := self._item_of(call.message.lookup or call.message.cancel)) is None:
+            call.response = _unknown_error()
             return
-        if lookup.cancels and item.outcome is None:
+        if cancels and item.outcome is None:
             system = {"code": "CANCELLED", "message": "The producer cancelled the item."}
             _block_on(item._end("cancelled", system=system))
-        if lookup.cancels and item.state != "cancelled":
-            lookup.response = SpillwayError("ALREADY_ENDED", "The item has already ended.")
+        if cancels and item.state != "cancelled":
+            call.response = SpillwayError("ALREADY_ENDED", "The item has already ended.")
             return
-        lookup.response = pb.ItemStatus(
-            state=item.state,
-            attempts=item.attempts,
-            failed_attempts=max(0, item.attempts - (item.state in ("leased", "done"))),
-            outcome=cast(pb.Outcome | None, item._entry.end),
+        call.response = pb.Called(
+            item=pb.ItemStatus(
+                state=item.state,
+                attempts=item.attempts,
+                failed_attempts=max(0, item.attempts - (item.state in ("leased", "done"))),
+                outcome=cast(pb.Outcome | None, item._entry.end),
+            )
         )
 
     def wait(self, entry: Entry, is_done: Callable[[], bool], timeout: float | None) -> bool:
@@ -263,8 +274,8 @@ class _Recorder:
         return item
 
 
-def _route_of(contract: Contract[Any, Any]) -> tuple[str, str, str]:
-    return contract.description.json, contract.description.request, contract.description.response
+def _route_of(contract: pb.Contract) -> tuple[str, str, str]:
+    return contract.json, contract.request, contract.response
 
 
 def _unknown_error() -> SpillwayError:

@@ -15,7 +15,7 @@ _MAX_IN_FLIGHT_BYTES = 8 * 2**20
 AnyTicket = TypeVar("AnyTicket")
 
 
-class Batch(Generic[AnyTicket]):
+class ManyAdds(Generic[AnyTicket]):
     """Sends the requests, and yields each entry whose response the caller must wait for."""
 
     def __init__(

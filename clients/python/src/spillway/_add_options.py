@@ -1,0 +1,127 @@
+"""The options of an add, and the message that carries them."""
+
+from collections.abc import Mapping
+from datetime import datetime
+from typing import Literal, TypedDict
+
+from spillway._contract import Contract, Request
+from spillway._errors import SpillwayError, check_option, check_text, check_whole, to_ms
+from spillway._stream import MAX_COMMAND_BYTES
+from spillway.app.v1 import work_pb2 as pb
+
+
+class AddOptions(TypedDict, total=False):
+    """The keyword arguments of an add. None is the same as leaving one out.
+
+    Each key works within one queue: by default that of the whole Demand, and with `Memory` or
+    `Disk` that of this pod.
+    """
+
+    kind: str | None
+    """Says which sort of work the item is. A worker can have a function for each kind, and filters
+    select by it. At most 64 characters: letters, digits and `_-.:/`."""
+    max_attempts: int | None
+    """Instead of the Demand's `retry.maxAttempts`. From 1 to 100."""
+    idempotency_key: str | None
+    """Adds with the same key and request are one item. At most 256 characters."""
+    ordering_key: str | None
+    """Items with the same key run one at a time, in order. At most 256 characters."""
+    fairness_key: str | None
+    """Within a priority, keys such as tenants take turns. At most 256 characters."""
+    unique_key: str | None
+    """Replaces the request and delay of an item with this key that waits, also for a retry, and
+    gets its ticket. If that item runs, one more may wait behind it. At most 256 characters."""
+    if_exists: Literal["keep", "replace"] | None
+    """With `keep`, an add gets the ticket of the item with its `unique_key` that waits or runs, and
+    changes nothing. Default: `replace`."""
+    priority: int | None
+    """From 0 to 9, and 9 is the most urgent. Default: 4."""
+    delay_seconds: float | None
+    """The item does not start before this time has passed. At most 366 days."""
+    run_at: datetime | None
+    """Instead of a delay: when the item starts, with a time zone. A past time means at once."""
+    deadline_seconds: float | None
+    """The item ends with `DEADLINE_EXCEEDED` if it has no result by then. At most 7 days more
+    than its delay."""
+    traceparent: str | None
+    """W3C trace context for the worker. Default: that of the current OpenTelemetry span."""
+    watch: bool | None
+    """Requests the outcome with the add, so it reaches the ticket even if the queue does not retain
+    it for long enough. The sidecars need memory for that until the item ends. Default: False."""
+
+
+def check_add_options(options: Mapping[str, object]) -> None:
+    """Refuses what protobuf would refuse without a name. The sidecar checks the rest."""
+    if unknown := options.keys() - AddOptions.__optional_keys__:
+        raise TypeError(f"An add has no option {unknown.pop()!r}")
+    try:
+        for name, value in options.items():
+            if value is None:
+                continue
+            if name == "priority":
+                check_whole(name, value, 0, 9)
+            elif name == "max_attempts":
+                check_whole(name, value, 1, 100)
+            elif name.endswith("_key") or name in ("kind", "traceparent"):
+                check_text(name, value)
+            elif name == "if_exists":
+                check_option(name, value, value in ("keep", "replace"), "keep or replace")
+            elif name == "watch":
+                check_option(name, value, isinstance(value, bool), "True or False")
+    except ValueError as cause:
+        raise SpillwayError("INVALID_ARGUMENT", f"An option is not valid: {cause}.") from None
+
+
+def pop_traceparent(options: AddOptions) -> str | None:
+    """Takes out the parent of the add's span."""
+    if (traceparent := options.pop("traceparent", None)) is not None:
+        check_add_options({"traceparent": traceparent})
+    return traceparent
+
+
+def encode_add(
+    contract: Contract[Request], request: Request, options: AddOptions, traceparent: str | None
+) -> pb.Add:
+    """Raises `SpillwayError` if no queue would accept the item."""
+    check_add_options(options)
+    try:
+        payload = contract.encode_request(request)
+    except Exception as cause:
+        raise SpillwayError("INVALID_PAYLOAD", f"The item is not valid: {cause}.") from cause
+    try:
+        if options.get("if_exists") and options.get("unique_key") is None:
+            raise ValueError("if_exists needs a unique_key, by which the existing item is found")
+        delay, deadline = options.get("delay_seconds"), options.get("deadline_seconds")
+        add = pb.Add(
+            request=payload,
+            idempotency_key=options.get("idempotency_key"),
+            ordering_key=options.get("ordering_key"),
+            fairness_key=options.get("fairness_key"),
+            unique_key=options.get("unique_key"),
+            keep_existing=options.get("if_exists") == "keep",
+            kind=options.get("kind"),
+            max_attempts=options.get("max_attempts"),
+            priority=options.get("priority"),
+            delay_ms=None if delay is None else to_ms("delay_seconds", delay, 366),
+            run_at_epoch_ms=_epoch_ms(options.get("run_at")),
+            deadline_ms=None if deadline is None else to_ms("deadline_seconds", deadline, 373),
+            traceparent=traceparent,
+            without_outcome=not options.get("watch"),
+        )
+    except (TypeError, ValueError) as cause:
+        raise SpillwayError("INVALID_ARGUMENT", f"An option is not valid: {cause}.") from cause
+    if (size_bytes := add.ByteSize()) > MAX_COMMAND_BYTES:
+        raise SpillwayError(
+            "PAYLOAD_TOO_LARGE",
+            f"The item has {size_bytes} bytes, but no Demand takes more than "
+            f"{MAX_COMMAND_BYTES}. Send less, for example a link to the data.",
+        )
+    return add
+
+
+def _epoch_ms(run_at: datetime | None) -> int | None:
+    if run_at is None:
+        return None
+    if not isinstance(run_at, datetime) or run_at.utcoffset() is None or run_at.timestamp() < 0:
+        raise ValueError(f"run_at is {run_at!r}. It must be a datetime with tzinfo, from 1970 on")
+    return round(run_at.timestamp() * 1000)
