@@ -5,6 +5,8 @@ import {
   type Delivery,
   type Lease,
   LeaseSchema,
+  ReleaseCause,
+  type Saved,
   type SettledStatus,
   type ToDemand,
   ToDemandSchema,
@@ -12,9 +14,12 @@ import {
 } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import type {
   AddOptions,
+  Bulk,
+  BulkSlice,
   DemandEffect,
   DemandInput,
   DemandReply,
+  ItemFilter,
   WorkPeer,
 } from "../../sidecar/work/queue/demand-events.ts";
 import { DemandQueue } from "../../sidecar/work/queue/demand-queue.ts";
@@ -38,6 +43,9 @@ export function rigTickets(nodeId: string, incarnation: number): Tickets {
 }
 
 type Kind = NonNullable<Parameters<typeof create<typeof ToDemandSchema>>[1]>["kind"];
+
+type WithoutCall<Input> = Input extends { readonly call: number } ? Omit<Input, "call"> : never;
+type CallInput = WithoutCall<DemandInput>;
 
 /** A queue whose clock advances only in `elapse`. */
 export class DemandRig {
@@ -140,13 +148,34 @@ export class DemandRig {
   }
 
   cancel(sequence: number): DemandReply | undefined {
-    this.#call += 1;
-    return replyIn(this.handle({ type: "cancel", call: this.#call, sequence }), this.#call);
+    return this.call({ type: "cancel", sequence });
   }
 
-  redrive(sequence: number): DemandReply | undefined {
+  redrive(sequence: number, restart?: boolean): DemandReply | undefined {
+    return this.call({ type: "redrive", sequence, restart });
+  }
+
+  /** Makes a call with the next number. */
+  call(input: CallInput): DemandReply | undefined {
     this.#call += 1;
-    return replyIn(this.handle({ type: "redrive", call: this.#call, sequence }), this.#call);
+    return replyIn(this.handle({ ...input, call: this.#call }), this.#call);
+  }
+
+  /** Handles one slice of a bulk call, which must not be refused. */
+  bulk(action: Bulk["action"], filter: ItemFilter = {}, rest: Partial<Bulk> = {}): BulkSlice {
+    const reply = this.call({ type: "bulk", bulk: { action, filter, ...rest } });
+    if (reply?.kind !== "slice") throw new Error(`no slice: ${JSON.stringify(reply)}`);
+    return reply.slice;
+  }
+
+  /** All items that match a filter. */
+  list(filter: ItemFilter = {}): readonly ItemInfo[] {
+    return this.queue.list(filter, { limit: Infinity, after: 0 }, this.nowMs).items;
+  }
+
+  /** The sequences of those items. */
+  sequences(filter: ItemFilter = {}): number[] {
+    return this.list(filter).map(({ sequence }) => sequence);
   }
 
   /** The number of the call that was made last. */
@@ -182,6 +211,7 @@ export class RigProvider {
   readonly #rig: DemandRig;
   #limit = 0;
   #revision = 0;
+  #saves = 0;
 
   constructor(rig: DemandRig, channel: number) {
     this.#rig = rig;
@@ -280,6 +310,19 @@ export class RigProvider {
 
   release(lease = this.lease()): RigSettled {
     return settledIn(this.send({ case: "release", value: { lease, reason: "" } }), this.channel);
+  }
+
+  /** Gives the item of the last delivery back. */
+  sleep(delayMs: number, cause = ReleaseCause.SLEEP): RigSettled {
+    const value = { lease: this.lease(), delayMs, cause };
+    return settledIn(this.send({ case: "release", value }), this.channel);
+  }
+
+  /** Sends the next Save. @returns undefined if no Saved has followed. */
+  save(data: string | Uint8Array, lease = this.lease(), number = ++this.#saves): Saved | undefined {
+    const checkpoint = typeof data === "string" ? new TextEncoder().encode(data) : data;
+    const effects = this.send({ case: "save", value: { lease, number, checkpoint } });
+    return sentTo(effects, this.channel).find((it) => it.case === "saved")?.value;
   }
 
   renew(leases = [this.lease()], progress = false, progressText = ""): DemandEffect[] {

@@ -119,12 +119,6 @@ export class Tickets {
     this.#counter.last = Math.max(this.#counter.last, through);
   }
 
-  /** The parts that `parseTicket` would return for the ticket with this sequence. */
-  partsOf(sequence: number): TicketParts {
-    const { nodeId, incarnation } = this.#self;
-    return { demand: this.demand, nodeId, incarnation, sequence };
-  }
-
   /** The ticket with this sequence. */
   write(sequence: number): string {
     const bytes = [...this.#tail];

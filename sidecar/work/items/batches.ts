@@ -34,6 +34,10 @@ export const batchRetentionMs = { unsaved: 7 * 86_400_000, saved: 3_600_000 } as
 /** A batch is reported after `idleMs`. A parent whose page is refused tries within `retryMs`. */
 export const stalledLimits = { idleMs: 600_000, retryMs: 120_000, reported: 10 } as const;
 
+const counters = ["pages", "added", "done", "dead", "cancelled", "expired"] as const;
+const maxRestoredCount = 2 ** 31;
+const maxRestoredAgeMs = 1e12;
+
 /** The response for a batch without a record. */
 export const unknownBatch: BatchMessage = {
   $typeName: "spillway.app.v1.Batch",
@@ -94,6 +98,10 @@ export class Batches {
 
   constructor(records: StateRecords) {
     this.#records = records;
+  }
+
+  get size(): number {
+    return this.#byId.size;
   }
 
   /** The memory of ids and cursors. */
@@ -177,10 +185,16 @@ export class Batches {
   restore({ record, recordedAtMs, sequence }: RestoredRecord): void {
     if (record.batch === undefined || record.batchState === undefined) return;
     const batch = this.#batch(record.batch);
-    Object.assign(batch.state, record.batchState, { open: batch.state.open });
-    this.#textLength += batch.state.cursor?.length ?? 0;
+    const { state } = batch;
+    const { cursor } = record.batchState;
+    this.#textLength += (cursor?.length ?? 0) - (state.cursor?.length ?? 0);
+    Object.assign(state, record.batchState, { cursor, open: state.open });
+    // A count or an age that grew out of its range would make every backup refuse the record.
+    for (const name of counters) state[name] = Math.min(state[name], maxRestoredCount);
+    const ageMs = Math.min(Math.max(0, record.createdMsAgo), maxRestoredAgeMs);
+    this.#records.remove(batch.sequence);
     batch.sequence = sequence;
-    this.#moved(batch, recordedAtMs - record.createdMsAgo);
+    this.#moved(batch, recordedAtMs - ageMs);
   }
 
   /** Ends the records that are past their retention. */

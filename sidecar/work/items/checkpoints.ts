@@ -10,10 +10,10 @@
  * first. `maxFailures` ends a job that always saves something and then fails.
  *
  * **Memory.** Checkpoints do not count towards `queue.maxBytes`, but they are charged. Adds may
- * fill the whole limit of a pod, so checkpoints need its reserve (../core/memory-charge.ts). A first
- * one may use half of it, and one that grows all. If all had to grow beyond that, none could ever
- * end, so a few items may overdraw until they end. Any other is refused, and its worker gives the
- * item back.
+ * fill the whole limit of a pod, so checkpoints need its reserve (../core/memory-charge.ts). A
+ * first one may use half of it, and one that grows all. If all had to grow beyond that, none could
+ * ever end, so a few items may overdraw until they end. Any other is refused, and its worker gives
+ * the item back.
  */
 import { type Checkpoint, checkpointBytes, type Item } from "../core/item.ts";
 
@@ -70,7 +70,8 @@ export class Checkpoints {
       return false;
     }
     const hashBefore = before.hashBefore ?? hashOf(before);
-    item.checkpoint = { ...before, data, hashBefore, savedAtMs: nowMs };
+    // A view would pin the buffer of its message for as long as the item sleeps.
+    item.checkpoint = { ...before, data: new Uint8Array(data), hashBefore, savedAtMs: nowMs };
     this.#sizeBytes += data.length - before.data.length;
     return true;
   }

@@ -1,7 +1,7 @@
 /**
  * The records of a queue that are neither items nor receipts: holds, retained idempotency keys,
- * the last times of schedules, pauses and batches. Each has a sequence of its own and the form of an
- * item's record, so replication and the write-ahead log carry them without knowing of them.
+ * the last times of schedules, pauses and batches. Each has a sequence of its own and the form of
+ * an item's record, so replication and the write-ahead log carry them without knowing of them.
  */
 import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";

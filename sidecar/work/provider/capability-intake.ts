@@ -112,7 +112,7 @@ function park(
   channel.received += 1;
   channel.creditAtMs = nowMs;
   if (rejectIfInvalid(state, channel, delivery)) return true;
-  // This value and the labels become HTTP headers. An invalid one would make the item undeliverable.
+  // This value and the labels become HTTP headers. An invalid one would block the delivery.
   const traceparent = validTraceparent(delivery.traceparent);
   const { holds, kind, batch, checkpoint, generation, scheduledEpochMs = NaN } = delivery;
   const isDate = scheduledEpochMs >= 0 && scheduledEpochMs <= maxEpochMs;

@@ -4,11 +4,12 @@
  *
  * **Shares.** The items of batches may fill half of a queue, by each of its limits. Each level of
  * nesting may fill half of what the levels above it must leave: a half, a quarter, an eighth and a
- * sixteenth. So a fan-out keeps no other add out, and parents never take the room of their children.
- * A page that does not fit is refused, and never waits. Its parent sleeps and tries again.
+ * sixteenth. So a fan-out keeps no other add out, and parents never take the room of their
+ * children. A page that does not fit is refused, and never waits. Its parent sleeps meanwhile.
  *
  * **No deadlock.** Ordinary items may fill the whole queue, and all may be parents. So a page whose
- * level is empty needs only its share, and may exceed the limits of the queue.
+ * level is empty needs only its share, and may exceed the limits of the queue. It may use the
+ * reserve of the memory, and up to 1 MiB may overdraw that, because checkpoints can fill it.
  */
 import type { Add, Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { parseBatchId } from "../core/batch-id.ts";
@@ -17,7 +18,7 @@ import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
 import type { DemandInput } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
 import { validateBatchCall, validatePageSize } from "./item-validation.ts";
-import { fitsReserve, fullRetryMs, hasMemory, isWithin } from "./queue-full.ts";
+import { exemptLimits, fitsReserve, fullRetryMs, hasMemory, isWithin } from "./queue-full.ts";
 
 type BatchInput = Extract<DemandInput, { readonly type: "batch" }>;
 
@@ -44,16 +45,27 @@ export function handleBatch(
   const invalid = validateBatchCall(call, state.options.queue, nowEpochMs);
   if (invalid !== undefined) return refused(invalid);
   if (isNext) {
-    const refusal = pageRefusal(state, call) ?? input.refusal;
+    const unrecorded = recordRefusal(state, id);
+    const refusal = pageRefusal(state, call) ?? input.refusal ?? unrecorded;
     const isFull = refusal?.code === "QUEUE_FULL" || refusal?.code === "STORAGE_FULL";
-    const mayRecord = pages > 0 || hasMemory(state, { items: 1, bytes: 0 });
-    if (isFull && mayRecord) batches.refusePage(id, nowMs);
+    if (isFull && unrecorded === undefined) batches.refusePage(id, nowMs);
     if (refusal !== undefined) return refused(refusal);
     const shared = batches.addPage(id, { items: page.items.length, next: page.next }, nowMs);
     for (const add of page.items) accept(add, shared);
   }
   if (isSaved) batches.markSaved(id, nowMs);
   return { ok: true, value: batches.look(id) };
+}
+
+/** @returns why a batch that has no record cannot get one now. Records outlive their items. */
+export function recordRefusal(state: DemandState, id: string): WorkRefusal | undefined {
+  const { batches } = state.store;
+  if (batches.size < exemptLimits.maxItems || batches.look(id).isKnown) return undefined;
+  if (fitsReserve(state, { items: 1, bytes: 0 }, 1)) return undefined;
+  const detail =
+    `The queue remembers ${String(batches.size)} batches, and has no memory for another. Try ` +
+    "again later, or raise the annotation spillway.dev/memory-limit.";
+  return { code: "QUEUE_FULL", detail, value: batches.size, retryAfterMs: fullRetryMs };
 }
 
 /** Whether the level of a batch has room for more items. */
@@ -98,7 +110,10 @@ function hasRoom(state: DemandState, id: string, growth: BatchGrowth): boolean {
   if (!fitsShare(state, id, growth)) return false;
   const { store, options } = state;
   const usage = store.batches.usageOf(id);
-  if (usage.items === 0) return hasMemory(state, growth) || fitsReserve(state, growth, 1);
+  if (usage.items === 0) {
+    const mayOverdraw = growth.bytes <= exemptLimits.maxBytes && !store.isShortOfMemory;
+    return mayOverdraw || hasMemory(state, growth) || fitsReserve(state, growth, 1);
+  }
   for (const [key, count] of growth.byKey) {
     const isKeyFull =
       store.limiter.openItems(key) + count > (options.queue.maxItemsPerKey ?? Infinity);

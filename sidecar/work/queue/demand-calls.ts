@@ -1,14 +1,7 @@
 import type { Add } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import { fitsShare, handleBatch } from "./batch-calls.ts";
+import { handleBatch } from "./batch-calls.ts";
 import { WaitingAdds, type WaitingAdd } from "./waiting-adds.ts";
-import type {
-  AddOptions,
-  AddOrigin,
-  Bulk,
-  BulkSlice,
-  DemandInput,
-  DemandReply,
-} from "./demand-events.ts";
+import type { AddOptions, AddOrigin, DemandInput, DemandReply } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
 import {
   fullRetryMs,
@@ -18,51 +11,18 @@ import {
   limitRefusal,
   memoryRefusal,
 } from "./queue-full.ts";
-import { candidatesOf, matchesFilter, maxScannedItems } from "./item-search.ts";
 import { defaultPriority, optionsOfAdd, validateItem, validateTimes } from "./item-validation.ts";
-import {
-  EndedItem,
-  hasFailedAndWaits,
-  type KnownItem,
-  Item,
-  type ItemInit,
-  type ItemState,
-  waitsForRetry,
-} from "../core/item.ts";
+import { hasFailedAndWaits, type KnownItem, Item, type ItemInit } from "../core/item.ts";
 import { ticketOf } from "../items/item-snapshot.ts";
-import { noItems } from "../items/kinds.ts";
 import type { Growth } from "../core/memory-charge.ts";
 import type { AddId } from "../items/receipts.ts";
-import { invalidCursor, removedDemand, type WorkRefusal } from "../core/refusal.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
 import type { ScheduledQueue } from "../items/schedules.ts";
-import { droppedOutcome } from "../core/ticket.ts";
 import { debounceAfter, latestStartMs } from "../items/unique-keys.ts";
 
 type Call<T extends DemandInput["type"]> = Extract<DemandInput, { readonly type: T }>;
 
-/** With `partFull`, the fairness key or the batch of an item has no room, but others may. */
-type ChangeResult = "changed" | "ignored" | "skipped" | "partFull" | "queueFull";
-
-type Slice = { -readonly [Name in keyof BulkSlice]: BulkSlice[Name] } & {
-  readonly counts: Record<ItemState, number>;
-};
-
-/** A slice of a bulk call changes at most this many items, because the queue stands still. */
-export const maxChangedItems = 1_000;
-
-const pausedByManifest: WorkRefusal = {
-  code: "INVALID_ARGUMENT",
-  detail:
-    "The manifest has paused the Demand, and no call can lift that. Set spec.paused to false.",
-};
-
-const batchFull: WorkRefusal = {
-  code: "QUEUE_FULL",
-  detail: "The item is of a batch, and batches have their share of the queue. Try again later.",
-  retryAfterMs: fullRetryMs,
-};
-
-/** Handles the calls of producers to a queue. */
+/** Handles the calls that add items to a queue. item-changes.ts has those that change items. */
 export class DemandCalls {
   readonly #state: DemandState;
   readonly #waiting = new WaitingAdds();
@@ -89,7 +49,7 @@ export class DemandCalls {
     const { queue } = this.#state.options;
     const refusal =
       input.refusal ??
-      this.#closedRefusal() ??
+      this.#state.closedRefusal ??
       validateItem(request, input.options, queue) ??
       (options === input.options ? undefined : validateTimes(options));
     if (refusal !== undefined) {
@@ -171,61 +131,8 @@ export class DemandCalls {
     for (let add = this.#waiting.first(); add !== undefined; add = this.#waiting.first()) {
       this.#waiting.remove(add);
       for (const call of add.calls)
-        this.#refuse(call, this.#closedRefusal() ?? limitRefusal(this.#state));
+        this.#refuse(call, this.#state.closedRefusal ?? limitRefusal(this.#state));
     }
-  }
-
-  cancel(input: Call<"cancel">, nowMs: number): void {
-    const { sequence } = input;
-    const item = this.#state.store.get(sequence);
-    if (item === undefined) {
-      this.#refuse(input.call, droppedOutcome());
-      return;
-    }
-    if (item instanceof Item && item.outcome === undefined) this.#cancel(item, nowMs);
-    if (item.state === "cancelled") {
-      this.#reply(input.call, { kind: "cancelled", sequence, state: item.state });
-    } else {
-      const detail = `The item has already ended as ${item.state}. Nothing was changed.`;
-      this.#refuse(input.call, { code: "ALREADY_ENDED", detail, value: item.state });
-    }
-  }
-
-  redrive(input: Call<"redrive">, nowMs: number): void {
-    const { call, sequence } = input;
-    const item = this.#state.store.get(sequence);
-    const ofKeys = item instanceof Item ? this.#redriveRefusal(item) : undefined;
-    const refusal = this.#closedRefusal() ?? ofKeys;
-    if (item === undefined) {
-      this.#refuse(call, droppedOutcome());
-    } else if (item.state === "delayed" && input.restart !== true) {
-      this.#wake(item, nowMs);
-      this.#reply(call, { kind: "woken" });
-    } else if (item instanceof EndedItem || item.state !== "dead") {
-      const only = input.restart
-        ? "dead item can be restarted"
-        : "dead or delayed item can be redriven";
-      const detail = `The item is ${item.state}. Only a ${only}.`;
-      this.#refuse(call, { code: "INVALID_ARGUMENT", detail, value: item.state });
-    } else if (refusal !== undefined) {
-      this.#refuse(call, refusal);
-    } else if (!this.#hasCapacity(item.request.length)) {
-      this.#refuseFull(call, limitRefusal(this.#state), nowMs);
-    } else {
-      this.#state.store.redrive(item, nowMs, input.restart);
-      this.#reply(call, { kind: "redriven", sequence, state: item.state });
-    }
-  }
-
-  liftHolds({ call, fairnessKey }: Call<"liftHolds">): void {
-    const count = this.#state.store.limiter.liftHolds(fairnessKey);
-    this.#reply(call, { kind: "holdsLifted", count });
-  }
-
-  setPaused({ call, isPaused }: Call<"setPaused">): void {
-    const { options, pauses } = this.#state;
-    if (!isPaused && options.paused) this.#refuse(call, pausedByManifest);
-    else this.#reply(call, { kind: "pauseSet", hasChanged: pauses.set("call", isPaused) });
   }
 
   batch(input: Call<"batch">, nowMs: number): void {
@@ -235,77 +142,11 @@ export class DemandCalls {
       const { request } = add;
       this.#accept({ calls: [], request, options, contractTag, receivedAtMs: nowMs }, nowMs, batch);
     };
-    const refusal = this.#closedRefusal() ?? input.refusal;
+    const refusal = this.#state.closedRefusal ?? input.refusal;
     const result = handleBatch(this.#state, { ...input, refusal }, accept, nowMs);
     // A page that finds no room is a part of normal work, so it counts as no refusal.
     if (result.ok) this.#reply(call, { kind: "batch", batch: result.value });
     else this.#reply(call, { kind: "refused", refusal: result.refusal });
-  }
-
-  /** The cursor is the last sequence that was looked at, and the last that existed at the start. */
-  bulk({ call, bulk }: Call<"bulk">, nowMs: number): void {
-    const { store, tickets } = this.#state;
-    const { action, filter, limit = Infinity, cursor = `0.${String(tickets.last)}` } = bulk;
-    const [after, through] = parseBulkCursor(cursor) ?? [];
-    const needsRoom = action === "redrive" && filter.state !== "delayed";
-    const closed = needsRoom ? this.#closedRefusal() : undefined;
-    if (after === undefined || through === undefined || closed !== undefined) {
-      this.#refuse(call, closed ?? invalidCursor);
-      return;
-    }
-    const sealed = batchToSeal(bulk);
-    if (sealed !== undefined) store.batches.cancel(sealed, nowMs);
-    const slice: Slice = { counts: noItems(), skipped: 0, isFull: false };
-    let [scanned, changed, last] = [0, 0, after];
-    for (const item of candidatesOf(store, filter, after)) {
-      if (item.sequence > through) break;
-      const mostChanged = action === "count" ? limit : Math.min(limit, maxChangedItems);
-      if (scanned === maxScannedItems || changed >= mostChanged) {
-        slice.next = `${String(last)}.${String(through)}`;
-        break;
-      }
-      [scanned, last] = [scanned + 1, item.sequence];
-      const { state } = item;
-      const result = matchesFilter(item, filter, nowMs)
-        ? this.#change(item, bulk, nowMs)
-        : "ignored";
-      if (result === "changed")
-        [changed, slice.counts[state]] = [changed + 1, slice.counts[state] + 1];
-      else if (result === "skipped") slice.skipped += 1;
-      else if (result !== "ignored") slice.isFull = true;
-      if (result === "queueFull") break;
-    }
-    this.#reply(call, { kind: "slice", slice });
-  }
-
-  #change(item: KnownItem, { action, filter, restart }: Bulk, nowMs: number): ChangeResult {
-    const { store } = this.#state;
-    if (action === "count") return "changed";
-    if (item instanceof EndedItem) return "ignored";
-    if (action === "cancel") {
-      if (item.outcome !== undefined) return "ignored";
-      this.#cancel(item, nowMs);
-    } else if (filter.state === "delayed") {
-      // These items are open, so they need no capacity, and a draining queue takes them too.
-      if (!waitsForRetry(item)) return "ignored";
-      this.#wake(item, nowMs);
-    } else if (item.state !== "dead") return "ignored";
-    else if (action === "discard") store.discard(item);
-    else if (store.ready.uniqueKeys.hasNewer(item)) return "skipped";
-    else if (this.#redriveRefusal(item) !== undefined) return "partFull";
-    // Adds that wait for capacity came first.
-    else if (this.#waiting.size > 0 || !this.#hasCapacity(item.request.length)) return "queueFull";
-    else store.redrive(item, nowMs, restart);
-    return "changed";
-  }
-
-  #cancel(item: Item, nowMs: number): void {
-    const lease = item.state === "leased" ? item.lease : undefined;
-    const system = { code: "CANCELLED", message: "the producer cancelled the item" } as const;
-    this.#state.settler.withdraw(item, "cancelled", system, nowMs);
-    if (lease === undefined) return;
-    this.#state.notifyCancelled(item, system.message);
-    this.#state.channels.release(lease.provider);
   }
 
   /** Adds the delay that `runAt` means now. */
@@ -320,12 +161,6 @@ export class DemandCalls {
     this.#state.settler.withdraw(item, "cancelled", { code: "SUPERSEDED", message }, nowMs);
   }
 
-  /** The item continues its run. Its record still has the delay, and so must be written again. */
-  #wake(item: Item, nowMs: number): void {
-    this.#state.store.markChanged(item);
-    this.#state.store.wake(item, nowMs);
-  }
-
   /** Stores the receipt of an add that has created no item. */
   #storeReceipt(id: AddId, ticket: string, nowMs: number): void {
     const { store, tickets } = this.#state;
@@ -336,23 +171,6 @@ export class DemandCalls {
   #knownReply(ticket: string, item = this.#state.store.byTicket(ticket)): DemandReply {
     const { sequence = 0, state = "ready" } = item ?? {};
     return { kind: "added", ticket, sequence, state, created: false };
-  }
-
-  /** Why the keys or the batch of a dead item forbid its redrive, if they do. */
-  #redriveRefusal(item: Item): WorkRefusal | undefined {
-    const { uniqueKeys } = this.#state.store.ready;
-    const { batch, request, fairnessKey } = item;
-    const growth = { items: 1, bytes: request.length, byKey: new Map([[fairnessKey, 1]]) };
-    if (batch !== undefined && !fitsShare(this.#state, batch, growth)) return batchFull;
-    if (!uniqueKeys.hasNewer(item)) return keyFullRefusal(this.#state, fairnessKey);
-    const open = item.isSuperseded ? undefined : uniqueKeys.first(item.uniqueKey);
-    const detail =
-      open === undefined
-        ? "A newer request with the same unique key has started since, and this one would undo " +
-          "it. Discard the item, or add its request again."
-        : `The item ${open.ticket} has the same unique key and a newer request. Let it run, or ` +
-          "cancel it first.";
-    return { code: "INVALID_ARGUMENT", detail, value: item.uniqueKey ?? "" };
   }
 
   #replaceable({ options }: WaitingAdd): Item | undefined {
@@ -498,14 +316,9 @@ export class DemandCalls {
     return { items: replaced === undefined ? 1 : 0, bytes };
   }
 
-  /** A new item also needs memory. A redriven item does not, because it is already stored. */
   #canAdd(add: WaitingAdd): boolean {
     const [state, growth] = [this.#state, this.#growthOf(add)];
     return isWithin(state, growth, state.options.queue) && hasMemory(state, growth);
-  }
-
-  #hasCapacity(bytes: number): boolean {
-    return isWithin(this.#state, { items: 1, bytes }, this.#state.options.queue);
   }
 
   /** The growth of an add that only memory keeps out. */
@@ -520,15 +333,8 @@ export class DemandCalls {
     const growth = this.#lackOf(this.#waiting.first() ?? add);
     const [full, advice] = growth ? memoryRefusal(state, growth) : [limitRefusal(state)];
     const waits = state.options.queue.overflow !== "refuse";
-    this.#refuseFull(call, waits ? this.#tooManyWaiters() : full, nowMs);
+    this.#reply(call, state.refuseFull(waits ? this.#tooManyWaiters() : full, nowMs));
     state.memoryAdvice = advice;
-  }
-
-  #closedRefusal(): WorkRefusal | undefined {
-    const { draining, closed, removed, name } = this.#state;
-    if (removed) return removedDemand(name);
-    if (!draining && !closed) return undefined;
-    return { code: "DRAINING", detail: `The Demand ${name} is ending and takes no more items.` };
   }
 
   #tooManyWaiters(): WorkRefusal {
@@ -552,19 +358,11 @@ export class DemandCalls {
   }
 
   #refuse(call: number, refusal: WorkRefusal): void {
-    this.#state.counters.refused += 1;
-    this.#reply(call, { kind: "refused", refusal });
-  }
-
-  #refuseFull(call: number, refusal: WorkRefusal, nowMs: number): void {
-    this.#state.counters.refusedFull += 1;
-    this.#state.refusedFullAtMs = nowMs;
-    this.#state.memoryAdvice = undefined;
-    this.#refuse(call, refusal);
+    this.#reply(call, this.#state.refuse(refusal));
   }
 
   #reply(call: number, reply: DemandReply): void {
-    this.#state.emit({ type: "reply", call, reply });
+    this.#state.reply(call, reply);
   }
 }
 
@@ -572,17 +370,4 @@ export class DemandCalls {
 function debounceOf({ options, receivedAtMs }: WaitingAdd, replaced: Item | undefined) {
   if (options.uniqueKey === undefined || options.runAtEpochMs !== undefined) return undefined;
   return debounceAfter(replaced?.debounce, options.delayMs ?? 0, receivedAtMs);
-}
-
-/** The batch that a bulk call cancels as a whole, if it does. */
-export function batchToSeal({ action, filter, limit, cursor }: Bulk): string | undefined {
-  const isWhole = Object.values(filter).filter((it) => it !== undefined).length === 1;
-  const isFirst = cursor === undefined && limit === undefined;
-  return action === "cancel" && isWhole && isFirst ? filter.batch : undefined;
-}
-
-/** @returns the two numbers of a cursor, or undefined if it is none. */
-export function parseBulkCursor(cursor: string): [after: number, through: number] | undefined {
-  const found = /^(\d{1,15})\.(\d{1,15})$/.exec(cursor);
-  return found === null ? undefined : [Number(found[1]), Number(found[2])];
 }

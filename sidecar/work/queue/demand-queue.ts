@@ -71,7 +71,7 @@ import { addContinuation, renewLeases, restoreRecords } from "./restore.ts";
 import type { RestoredRecord } from "../items/state-records.ts";
 import type { Age } from "../items/age-index.ts";
 import { DemandCalls } from "./demand-calls.ts";
-import type { DemandEffect, DemandInput, ItemFilter } from "./demand-events.ts";
+import type { DemandEffect, DemandInput, DemandReply, ItemFilter } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
 import { handleMessage } from "./demand-protocol.ts";
@@ -91,6 +91,7 @@ import {
 } from "../core/item.ts";
 import { sameContract } from "../core/contract-cache.ts";
 import { failureOf, lastAttempts } from "../items/item-attempts.ts";
+import { cancelItem, changeItems, redriveItem } from "./item-changes.ts";
 import { candidatesOf, matchesFilter } from "./item-search.ts";
 import { Paging } from "./paging.ts";
 import { toRecord } from "./item-record.ts";
@@ -98,6 +99,7 @@ import { itemInfoOf, ticketOf } from "../items/item-snapshot.ts";
 import { type Charge, type PodMemory, shareToEvict } from "../core/memory-charge.ts";
 import { providersOf, toProvider } from "../core/messages.ts";
 import type { DemandComponents } from "../core/ports.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
 import type { ScheduleStatus } from "../items/schedules.ts";
 import type {
   DemandSnapshot,
@@ -112,6 +114,17 @@ export interface QueueNumbers {
   readonly lastSequence: number;
   readonly lastOutcome: number;
 }
+
+type ImmediateCall = Exclude<
+  Extract<DemandInput, { readonly call: number }>,
+  { readonly type: "add" | "addCancelled" | "batch" }
+>;
+
+const pausedByManifest: WorkRefusal = {
+  code: "INVALID_ARGUMENT",
+  detail:
+    "The manifest has paused the Demand, and no call can lift that. Set spec.paused to false.",
+};
 
 /** The charge never evicts ended items up to this size, so that a new outcome can be read. */
 const guaranteedEndedBytes = 256 * 1_024;
@@ -186,25 +199,15 @@ export class DemandQueue {
         state.store.acknowledge(input.sequence);
         return;
       case "commit":
-        state.emit({ type: "reply", call: input.call, reply: { kind: "committed" } });
-        return;
       case "cancel":
-        this.#calls.cancel(input, nowMs);
-        return;
       case "redrive":
-        this.#calls.redrive(input, nowMs);
-        return;
       case "bulk":
-        this.#calls.bulk(input, nowMs);
+      case "setPaused":
+      case "liftHolds":
+        state.reply(input.call, this.#respond(input, nowMs));
         return;
       case "batch":
         this.#calls.batch(input, nowMs);
-        return;
-      case "setPaused":
-        this.#calls.setPaused(input);
-        return;
-      case "liftHolds":
-        this.#calls.liftHolds(input);
         return;
       case "channelOpened":
         openChannel(state, input, nowMs);
@@ -546,6 +549,26 @@ export class DemandQueue {
   explain(sequence: number, nowMs: number): Explanation | undefined {
     const item = this.#state.store.get(sequence);
     return item === undefined ? undefined : explainItem(this.#state, item, nowMs);
+  }
+
+  /** Handles a call that never waits. */
+  #respond(input: ImmediateCall, nowMs: number): DemandReply {
+    const state = this.#state;
+    switch (input.type) {
+      case "commit":
+        return { kind: "committed" };
+      case "cancel":
+        return cancelItem(state, input.sequence, nowMs);
+      case "redrive":
+        return redriveItem(state, input, nowMs);
+      case "bulk":
+        return changeItems(state, input.bulk, { nowMs, hasWaiters: this.#calls.waiters > 0 });
+      case "setPaused":
+        if (!input.isPaused && state.options.paused) return state.refuse(pausedByManifest);
+        return { kind: "pauseSet", hasChanged: state.pauses.set("call", input.isPaused) };
+      case "liftHolds":
+        return { kind: "holdsLifted", count: state.store.limiter.liftHolds(input.fairnessKey) };
+    }
   }
 
   #configure(contract: WorkContract, options: DemandOptions): void {

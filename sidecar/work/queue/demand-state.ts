@@ -1,6 +1,7 @@
 import type { Lease, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { DemandEffect } from "./demand-events.ts";
+import { removedDemand, type WorkRefusal } from "../core/refusal.ts";
+import type { DemandEffect, DemandReply } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import { type DemandChannel, DemandChannels } from "./demand-channels.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
@@ -153,8 +154,34 @@ export class DemandState {
     return this.draining || this.closed || this.removed;
   }
 
+  /** Why the queue accepts no more items, if it does not. */
+  get closedRefusal(): WorkRefusal | undefined {
+    if (this.removed) return removedDemand(this.name);
+    if (!this.isEnding) return undefined;
+    const detail = `The Demand ${this.name} is ending and takes no more items.`;
+    return { code: "DRAINING", detail };
+  }
+
   emit(effect: DemandEffect): void {
     this.#effects.push(effect);
+  }
+
+  reply(call: number, reply: DemandReply): void {
+    this.#effects.push({ type: "reply", call, reply });
+  }
+
+  /** Counts a refusal. @returns its reply. */
+  refuse(refusal: WorkRefusal): DemandReply {
+    this.counters.refused += 1;
+    return { kind: "refused", refusal };
+  }
+
+  /** Counts a refusal for lack of capacity. @returns its reply. */
+  refuseFull(refusal: WorkRefusal, nowMs: number): DemandReply {
+    this.counters.refusedFull += 1;
+    this.refusedFullAtMs = nowMs;
+    this.memoryAdvice = undefined;
+    return this.refuse(refusal);
   }
 
   send(channelId: number, message: ToProvider): void {

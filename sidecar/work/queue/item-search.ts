@@ -5,7 +5,7 @@
  * sequences, so their cursors outlive a failover, and no item is met twice.
  *
  * The console lists all queues of a node, the newest first. Each queue has an index for each state,
- * and a search merges those that it needs. So a rare state is found at once, however busy the queue.
+ * and a search merges those that it needs. So a rare state is found at once, even in a busy queue.
  */
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import { type Age, isOlder } from "../items/age-index.ts";

@@ -111,13 +111,8 @@ export function validateBatchCall(
 /** An upper bound on the size of a page in a message, without its id and cursor. */
 export function pageBytes(items: readonly Add[]): number {
   let bytes = 0;
-  for (const {
-    request,
-    kind = "",
-    orderingKey = "",
-    fairnessKey = "",
-    traceparent = "",
-  } of items) {
+  for (const add of items) {
+    const { request, kind = "", orderingKey = "", fairnessKey = "", traceparent = "" } = add;
     const length = kind.length + orderingKey.length + fairnessKey.length + traceparent.length;
     bytes += itemOverheadBytes + request.length + 3 * length;
   }
@@ -152,13 +147,8 @@ export function validateFilter(filter: ItemFilter): WorkRefusal | undefined {
   );
 }
 
-export function validateBulk({
-  action,
-  filter,
-  all,
-  limit,
-  restart,
-}: Bulk): WorkRefusal | undefined {
+export function validateBulk(bulk: Bulk): WorkRefusal | undefined {
+  const { action, filter, all, limit, restart } = bulk;
   const refusal = validateFilter(filter) ?? validateNumber("limit", limit, 0, 2 ** 32 - 1);
   if (refusal !== undefined || action === "count") return refusal;
   const { state } = filter;

@@ -34,7 +34,7 @@ export function keyFullRefusal(
 }
 
 /** A queue below these limits never lacks memory, so that one full queue does not stop others. */
-const exemptLimits = { maxItems: 100, maxBytes: 1_048_576 } as const;
+export const exemptLimits = { maxItems: 100, maxBytes: 1_048_576 } as const;
 
 export function isWithin(
   { store }: DemandState,

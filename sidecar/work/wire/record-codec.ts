@@ -58,23 +58,9 @@ export function isValidRecord({ sequence, item }: QueueRecord): boolean {
  */
 function canBeForwarded(item: Item): boolean {
   const { ticket, state, digest, traceparent, submitter, orderingKey, idempotencyKey } = item;
-  const strings = [
-    state,
-    digest,
-    traceparent,
-    item.producerId,
-    item.worker,
-    item.schedule,
-    item.kind,
-  ];
-  const keys = [
-    submitter,
-    orderingKey,
-    idempotencyKey,
-    item.fairnessKey,
-    item.uniqueKey,
-    item.batch,
-  ];
+  const { producerId, worker, schedule, fairnessKey, uniqueKey, batch } = item;
+  const strings = [state, digest, traceparent, producerId, worker, schedule, item.kind];
+  const keys = [submitter, orderingKey, idempotencyKey, fairnessKey, uniqueKey, batch];
   const { kind } = item.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (

@@ -83,7 +83,7 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "queue-unbounded",
     checker: "bounds",
     file: "sidecar/work/queue/queue-full.ts",
-    from: "store.pendingItems < limits.maxItems && ",
+    from: "pendingItems + items <= limits.maxItems && ",
     to: "",
   },
   {

@@ -114,8 +114,9 @@ export class ProducerApp {
       return;
     }
     const action = random.chance(0.2) ? "discard" : "redrive";
-    const selection = { limit: random.integer(1, 6), olderThanMs: random.pick([0, 1_000]) };
-    this.#say({ type: "deadItems", call, action, selection });
+    const limit = random.integer(1, 6);
+    const filter = { olderThanMs: random.pick([0, 1_000]) };
+    this.#say({ type: "bulk", call, bulk: { action, filter, limit } });
   }
 
   #open(listener: (reply: DemandReply) => void): number {

@@ -30,7 +30,7 @@ import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { SimDisk } from "../replication/sim-disk.ts";
 import type { World } from "../world.ts";
 import type { SessionEnd, SimSession } from "../network.ts";
-import type { ObservedCapability, ObservedDemand, Watcher } from "./observed.ts";
+import type { DeadTaken, ObservedCapability, ObservedDemand, Watcher } from "./observed.ts";
 import { SimPump, type TurnHabits } from "./sim-pump.ts";
 
 /**
@@ -328,11 +328,18 @@ export class SimNode {
     const watchers = this.#watchers;
     let recorded: number[] = [];
     let hasStarted = false;
+    const takenInBulk = new Map<number, DeadTaken>();
+    let deadBefore: number[] = [];
+    const dead = (): number[] => {
+      const page = observed.queue.list({ state: "dead" }, { limit: Infinity, after: 0 }, 0);
+      return page.items.map(({ sequence }) => sequence);
+    };
     return new SimPump(observed.pod, {
       ...this.#pumpComponents(),
       name: observed.id,
       gathered: ["add", "message", "replicaWritten"],
       beforeTake: (input) => {
+        if (input.type === "bulk") deadBefore = dead();
         for (const watcher of watchers) watcher.beforeTake?.(observed, input);
       },
       afterTake: (input) => {
@@ -340,10 +347,14 @@ export class SimNode {
         hasStarted = true;
         recorded.push(observed.queue.lastOutcome());
         if (input === undefined) return;
+        if (input.type === "bulk") {
+          const sequences = [...new Set(deadBefore).difference(new Set(dead()))];
+          takenInBulk.set(input.call, { action: input.bulk.action, sequences });
+        }
         for (const watcher of watchers) watcher.afterTake?.(observed, input);
       },
       afterTurn: (turn) => {
-        const seen = { ...turn, recorded };
+        const seen = { ...turn, recorded, takenInBulk };
         recorded = [];
         for (const watcher of watchers) watcher.afterDemand?.(observed, seen, this.#world.nowMs);
         for (const effect of turn.effects) {

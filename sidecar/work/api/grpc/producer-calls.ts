@@ -87,12 +87,11 @@ export class ProducerCalls {
     if (!contract.ok) return contract;
     for (const [index, add] of items.entries()) {
       const request = this.#contract.accept(contract.value, add.request);
-      if (request.ok) add.request = request.value;
-      else
-        return refusal(
-          request.refusal.code,
-          `Item ${index} of the page: ${request.refusal.detail}`,
-        );
+      if (!request.ok) {
+        const { code, detail } = request.refusal;
+        return refusal(code, `Item ${index} of the page: ${detail}`);
+      }
+      add.request = request.value;
     }
     this.#pageBytes += sizeBytes;
     const result = await this.#work.batch(this.#demand, call);

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { cursorAfter } from "../../../../sidecar/work/service/item-pages.ts";
 import { createWorkService } from "../../../../sidecar/work/node.ts";
 import { type ClusterNode, NodeCluster } from "../../../support/node-cluster.ts";
 
@@ -29,21 +30,22 @@ test("items are listed from the queue, page after page, and a foreign cursor is 
     const ticket = await cluster.add(started, demand);
     if (demand === "ask") tickets.push(ticket);
   }
-  const first = await work.items("ask", { limit: 2 });
+  const first = await work.items("ask", { filter: {}, limit: 2 });
   expect(first).toMatchObject({ ok: true, value: { more: true } });
   const told = first.ok ? first.value.items.map(({ ticket }) => ticket) : [];
   expect(told).toEqual(tickets.slice(0, 2));
-  const last = await work.items("ask", { limit: 2, after: told[1] ?? "" });
+  const [cursor] = first.ok ? first.value.items.slice(1).map(cursorAfter) : [];
+  const last = await work.items("ask", { filter: {}, limit: 2, cursor });
   expect(last).toMatchObject({ value: { more: false, items: [{ ticket: tickets[2] }] } });
-  expect(await work.items("ask", { limit: 2, state: "dead" })).toEqual({
+  expect(await work.items("ask", { filter: { state: "dead" }, limit: 2 })).toEqual({
     ok: true,
     value: { items: [], more: false, pod: "node" },
   });
-  expect(await work.items("nothing", { limit: 2 })).toMatchObject({
+  expect(await work.items("nothing", { filter: {}, limit: 2 })).toMatchObject({
     refusal: { code: "UNKNOWN_DEMAND" },
   });
-  expect(await work.items("ask", { limit: 2, after: "abc" })).toMatchObject({
-    refusal: { code: "INVALID_ARGUMENT", fieldPath: "query.cursor" },
+  expect(await work.items("ask", { filter: {}, limit: 2, cursor: "abc" })).toMatchObject({
+    refusal: { code: "INVALID_ARGUMENT" },
   });
 });
 
@@ -75,17 +77,17 @@ test("dead items are read with their request and errors, and redriven by ticket"
   expect(await work.item(ticket)).toMatchObject({ value: dead });
 
   const foreign = await cluster.add(other, "ask");
-  const query = { limit: 10, tickets: [ticket, foreign] };
-  const invalid = { ...query, tickets: [ticket, "abc"] };
-  expect(await work.deadItems("ask", "redrive", invalid, "pod")).toMatchObject({
-    refusal: { code: "UNKNOWN_TICKET", fieldPath: "tickets[1]" },
+  const query = { action: "redrive", filter: { tickets: [ticket, foreign] } } as const;
+  const invalid = { ...query, filter: { tickets: [ticket, "abc"] } };
+  expect(await work.bulk("ask", invalid, "pod")).toMatchObject({
+    refusal: { code: "UNKNOWN_TICKET" },
   });
-  expect(await work.deadItems("ask", "redrive", query, "pod")).toEqual({
+  expect(await work.bulk("ask", query, "pod")).toMatchObject({
     ok: true,
-    value: { done: 1, left: 0, pod: "node" },
+    value: { counts: { dead: 1 }, pod: "node" },
   });
   expect(await work.redrive(ticket)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
-  expect(await work.deadItems("nothing", "discard", query, "demand")).toMatchObject({
+  expect(await work.bulk("nothing", query, "demand")).toMatchObject({
     refusal: { code: "UNKNOWN_DEMAND" },
   });
 });

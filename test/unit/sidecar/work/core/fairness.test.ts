@@ -95,8 +95,6 @@ test("a redrive of all dead items skips those of a full key", () => {
     worker.reject();
   }
   rig.add({ fairnessKey: "a" });
-  const selection = { limit: 1 };
-  expect(rig.handle({ type: "deadItems", call: 99, action: "redrive", selection })).toMatchObject([
-    { reply: { sequences: [2], left: 1 } },
-  ]);
+  expect(rig.bulk("redrive", {}, { limit: 1 })).toMatchObject({ isFull: true });
+  expect(rig.sequences({ state: "dead" })).toEqual([1]);
 });

@@ -46,20 +46,8 @@ class Failing {
     this.#worker = this.rig.provider("worker");
   }
 
-  /** @returns the number of matching dead items, before any is changed. */
-  change(action: "redrive" | "discard", code: string, limit: number): number {
-    const effects = this.rig.handle({
-      type: "deadItems",
-      call: 0,
-      action,
-      selection: { code, limit },
-    });
-    const [reply] = effects.flatMap((effect) => (effect.type === "reply" ? effect.reply : []));
-    return reply?.kind === "deadItems" ? reply.sequences.length + reply.left : Number.NaN;
-  }
-
   recount() {
-    const { items } = this.rig.queue.list({ limit: 1_000, state: "dead" });
+    const items = this.rig.list({ state: "dead" });
     const deaths = items.flatMap(({ ticket }) => this.#deaths.get(ticket) ?? []);
     return [...Map.groupBy(deaths, ({ code }) => code)].map(([code, group]) => {
       return { code, count: group.length, lastAtMs: Math.max(...group.map(({ atMs }) => atMs)) };
@@ -74,7 +62,11 @@ describe("dead items by code", () => {
     const action = fc.constantFrom("redrive" as const, "discard" as const);
     const step = fc.oneof(
       { weight: 6, arbitrary: error.map((it) => (queue: Failing) => queue.kill(...it)) },
-      fc.tuple(action, code, fc.nat(3)).map((it) => (queue: Failing) => queue.change(...it)),
+      fc.tuple(action, code, fc.nat(3)).map(
+        ([name, code, limit]) =>
+          ({ rig }: Failing) =>
+            rig.bulk(name, { code }, { limit }),
+      ),
       fc.nat(15_000).map((ms) => (queue: Failing) => queue.rig.elapse(ms)),
       fc.constant((queue: Failing) => queue.move()),
       fc.constant(({ rig }: Failing) =>
@@ -99,8 +91,10 @@ describe("dead items by code", () => {
           }
           for (const { code, count } of groups.flatMap((it) => [it, ...(it.byMessage ?? [])])) {
             const search = { state: "dead", code, limit: 100 } as const;
-            expect(searchItems(new Map([[0, queue.rig.queue]]), search).items).toHaveLength(count);
-            expect(queue.change("redrive", code, 0)).toBe(count);
+            expect(searchItems(new Map([[0, queue.rig.queue]]), search, 0).items).toHaveLength(
+              count,
+            );
+            expect(queue.rig.bulk("count", { code }).counts.dead).toBe(count);
           }
         }
       }),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { DeadSelection } from "../../../../../sidecar/work/queue/demand-events.ts";
+import type { ItemFilter } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { restoreAtOnce, recordsOf, restoreQueue } from "../../../../support/queue-steps.ts";
 
@@ -22,10 +22,11 @@ function queue() {
   };
   const times = (count: number, act: () => unknown) => Array.from({ length: count }, act);
   const succeed = (count: number) => times(count, () => worker.complete(take()));
-  const run = (selection: Partial<DeadSelection> = {}) => {
-    const all = { state: "delayed", limit: 100, ...selection } as const;
-    const effects = rig.handle({ type: "deadItems", call: 0, action: "redrive", selection: all });
-    return effects.find((it) => it.type === "reply")?.reply;
+  /** @returns the items that have become ready. */
+  const run = (filter: ItemFilter = {}, limit?: number) => {
+    const delayed = rig.sequences({ state: "delayed" });
+    rig.bulk("redrive", { state: "delayed", ...filter }, { limit });
+    return delayed.filter((it) => rig.item(it).state !== "delayed");
   };
   const failing = () => rig.queue.report(rig.nowMs).failing;
   return { rig, worker, take, fail, times, succeed, run, failing };
@@ -92,11 +93,11 @@ describe("items that wait for a retry", () => {
     const { rig, fail, run } = queue();
     const planned = rig.add({ delayMs: hourMs });
     const [first, other, second] = ["A", "B", "A"].map((code) => (rig.elapse(1), fail(code)));
-    expect(run({ state: "dead" })).toMatchObject({ sequences: [] });
-    expect(run({ olderThanMs: 10 })).toMatchObject({ sequences: [] });
-    expect(run({ code: "A", limit: 1 })).toMatchObject({ sequences: [first], left: 1 });
-    expect(run({ sequences: new Set([planned]) })).toMatchObject({ sequences: [], left: 0 });
-    expect(run()).toMatchObject({ sequences: [other, second], left: 0 });
+    expect(run({ state: "dead" })).toEqual([]);
+    expect(run({ olderThanMs: 10 })).toEqual([]);
+    expect(run({ code: "A" }, 1)).toEqual([first]);
+    expect(run({ tickets: [rig.item(planned).ticket] })).toEqual([]);
+    expect(run()).toEqual([other, second]);
     expect(rig.queue.tally()).toMatchObject({ waiting: 3, delayed: 1 });
   });
 });
@@ -117,7 +118,7 @@ test.each([
   const lease = take();
   worker.fail(lease, { holdKeyMs: hourMs, delayMs });
   rig.handle({ type: "liftHolds", call: 0, fairnessKey: undefined });
-  expect(run()).toMatchObject({ sequences: { length: retries } });
+  expect(run()).toHaveLength(retries);
   expect(take().sequence).toBe(lease.sequence);
 });
 

@@ -41,7 +41,7 @@ test("through outages and wrong clocks, each occurrence adds one item or counts 
     for (const { is, ms, offsetMs } of steps) {
       if (is === "pass") rig.elapse(ms);
       else if (is === "end") {
-        for (const { sequence } of rig.queue.list({ limit: 9, state: "ready" }).items) {
+        for (const { sequence } of rig.list({ state: "ready" })) {
           rig.cancel(sequence);
         }
         model.isOpen = false;

@@ -241,10 +241,8 @@ test("no redrive undoes a newer request, even after its outcome is gone and a fa
   rig = restoreQueue(rig, new DemandRig(options));
   expect(rig.queue.item(newer)).toBeUndefined();
   expect(rig.redrive(older)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
-  const selection = { limit: 9 };
-  expect(rig.handle({ type: "deadItems", call: 99, action: "redrive", selection })).toMatchObject([
-    { reply: { sequences: [other], left: 0, skipped: 1 } },
-  ]);
+  expect(rig.bulk("redrive")).toMatchObject({ counts: { dead: 1 }, skipped: 1, isFull: false });
+  expect(rig.sequences({ state: "ready" })).toEqual([other]);
 });
 
 test("a dead item can be redriven if the newer request was cancelled before it started", () => {

@@ -1,5 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
+import { cursorAfter } from "../../../../../sidecar/work/service/item-pages.ts";
+import type { ItemsPage } from "../../../../../sidecar/work/service/work-service.ts";
 import { echoResult, ReplicatedPods } from "../../../../support/replicated-pods.ts";
 
 const error = { code: "BAD", message: "it is bad", retryable: false, details: "" };
@@ -11,7 +13,7 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
     const tickets = [];
     for (const pod of pods.all) tickets.push(await pods.add(pod));
     const [done = "", dead = "", cancelled = ""] = tickets;
-    const listed = await pods.value(work.items("echo", { limit: 10 }));
+    const listed = await pods.value(work.items("echo", { filter: {}, limit: 10 }));
     expect(listed.items.map(({ ticket }) => ticket).sort()).toEqual(tickets.toSorted());
     const nodeId = pods.role("primary").nodeId;
     expect(await pods.value(work.explain(done))).toMatchObject({ state: "ready", nodeId });
@@ -27,8 +29,12 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
     expect(await pods.code(work.cancel(done))).toBe("ALREADY_ENDED");
     expect(await pods.value(work.redrive(dead))).toMatchObject({ state: "ready" });
     await pods.work({ kind: "reject", error });
-    const discard = work.deadItems("echo", "discard", { limit: 5 }, "demand");
-    expect(await pods.value(discard)).toEqual({ done: 1, left: 0 });
+    const discard = work.bulk(
+      "echo",
+      { action: "discard", filter: {}, all: true, limit: 5 },
+      "demand",
+    );
+    expect(await pods.value(discard)).toMatchObject({ counts: { dead: 1 } });
 
     const [own] = work.demands();
     expect(own && (await pods.response(work.describe(own)))).toMatchObject({
@@ -36,8 +42,10 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
       providers: [{ id: "worker" }],
       replication: { role, primary: nodeId, countsFrom: nodeId, isRedundant: true },
     });
-    const badCursor = await pods.response(work.items("echo", { limit: 1, after: "x" }));
-    expect(badCursor).toMatchObject({ refusal: { fieldPath: "query.cursor" } });
+    const badCursor = await pods.response(
+      work.items("echo", { filter: {}, limit: 1, cursor: "x" }),
+    );
+    expect(badCursor).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
     expect(pods.warnings).toEqual([]);
   });
 
@@ -49,8 +57,8 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
       await pods.work({ kind: "reject", error });
     }
     if (role !== "primary") await pods.kill(pods.role("primary"));
-    const all = pod.work.deadItems("echo", "redrive", { limit: 9 }, "demand");
-    expect(await pods.value(all)).toEqual({ done: 1, left: 0, skipped: 1 });
+    const all = pod.work.bulk("echo", { action: "redrive", filter: {}, all: true }, "demand");
+    expect(await pods.value(all)).toMatchObject({ counts: { dead: 1 }, skipped: 1 });
   });
 
   test("retries run now and holds are lifted, and a failover takes neither back", async () => {
@@ -63,8 +71,12 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
       await pods.work({ ...failure, ...how });
     }
     expect(await pods.value(pod.work.redrive(tickets[0] ?? ""))).toMatchObject({ state: "ready" });
-    const all = pod.work.deadItems("echo", "redrive", { state: "delayed", limit: 9 }, "demand");
-    expect(await pods.value(all)).toEqual({ done: 1, left: 0 });
+    const all = pod.work.bulk(
+      "echo",
+      { action: "redrive", filter: { state: "delayed" } },
+      "demand",
+    );
+    expect(await pods.value(all)).toMatchObject({ counts: { delayed: 1 } });
     expect(await pods.value(pod.work.liftHolds("echo", "", "demand"))).toEqual({ lifted: 1 });
     await pods.kill(pods.role("primary"));
     const done = [await pods.work(), await pods.work(), await pods.work()];
@@ -115,8 +127,10 @@ test("pages list each item once, whichever pod serves each page", async () => {
   const tickets = [];
   for (const pod of [...pods.all, ...pods.all]) tickets.push(await pods.add(pod));
   const listed: string[] = [];
+  let cursor: string | undefined;
   for (const { work } of pods.all) {
-    const page = await pods.value(work.items("echo", { limit: 2, after: listed.at(-1) }));
+    const page: ItemsPage = await pods.value(work.items("echo", { filter: {}, limit: 2, cursor }));
+    cursor = page.items.map(cursorAfter).at(-1);
     listed.push(...page.items.map(({ ticket }) => ticket));
     expect([page.more, page.pod]).toEqual([listed.length < 6, undefined]);
   }

@@ -294,13 +294,17 @@ test("lists, redrives and discards cover one pod, and name it", async () => {
   const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
   const { lease } = await cluster.pull(worker, "echo");
   await at(worker.node.capabilities.settle(lease, { kind: "reject", error }));
-  const list = (pod: ClusterNode) => at(workOf(pod).items("echo", { limit: 9 }));
+  const list = (pod: ClusterNode) => at(workOf(pod).items("echo", { filter: {}, limit: 9 }));
   const change = (pod: ClusterNode, action: "redrive" | "discard") =>
-    at(workOf(pod).deadItems("echo", action, { limit: 9 }, "demand"));
+    at(workOf(pod).bulk("echo", { action, filter: {}, all: true }, "demand"));
   expect(await list(second)).toMatchObject({ value: { items: [], pod: "web-1" } });
-  expect(await change(second, "discard")).toMatchObject({ value: { done: 0, pod: "web-1" } });
+  expect(await change(second, "discard")).toMatchObject({
+    value: { counts: { dead: 0 }, pod: "web-1" },
+  });
   expect(await list(first)).toMatchObject({ value: { items: [{ ticket }], pod: "web-0" } });
-  expect(await change(first, "redrive")).toMatchObject({ value: { done: 1, pod: "web-0" } });
+  expect(await change(first, "redrive")).toMatchObject({
+    value: { counts: { dead: 1 }, pod: "web-0" },
+  });
 });
 
 describe("large results", () => {
@@ -319,7 +323,7 @@ describe("large results", () => {
 
   test("shorten a page, but it has at least one item", async () => {
     const { first, at } = await withResults(2);
-    const page = await at(workOf(first).items("echo", { state: "done", limit: 100 }));
+    const page = await at(workOf(first).items("echo", { filter: { state: "done" }, limit: 100 }));
     expect(page.ok && [page.value.items.length, page.value.more]).toEqual([1, true]);
   });
 

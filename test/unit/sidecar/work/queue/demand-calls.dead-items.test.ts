@@ -2,7 +2,6 @@
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import { ApplicationErrorSchema } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { DeadSelection } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 
 /** A queue of five dead items, which died one second after the other. */
@@ -16,15 +15,6 @@ function rigOfDead(options: ConstructorParameters<typeof DemandRig>[0] = {}): De
     rig.elapse(1_000);
   }
   return rig;
-}
-
-function deadItems(
-  rig: DemandRig,
-  action: "redrive" | "discard",
-  selection: DeadSelection,
-): unknown {
-  const effects = rig.handle({ type: "deadItems", call: 999, action, selection });
-  return effects.flatMap((effect) => (effect.type === "reply" ? [effect.reply] : []))[0];
 }
 
 describe("the last dead item", () => {
@@ -42,7 +32,7 @@ describe("the last dead item", () => {
     const rig = rigOfDead();
     rig.redrive(5);
     expect(lastDead(rig)?.ticket).toBe(rig.item(4).ticket);
-    deadItems(rig, "redrive", { limit: 9 });
+    rig.bulk("redrive");
     expect(lastDead(rig)).toBeUndefined();
   });
 });
@@ -118,37 +108,27 @@ describe("a dead item", () => {
 });
 
 describe("many dead items", () => {
-  test("are redriven in batches, in the order in which they died", () => {
+  test("are redriven up to a limit, in the order in which they were added", () => {
     const rig = rigOfDead();
-    expect(deadItems(rig, "redrive", { limit: 2 })).toEqual({
-      kind: "deadItems",
-      action: "redrive",
-      sequences: [1, 2],
-      left: 3,
-    });
-    expect(rig.queue.snapshot(rig.nowMs).counts).toMatchObject({ dead: 3, ready: 2 });
+    expect(rig.bulk("redrive", {}, { limit: 2 })).toMatchObject({ counts: { dead: 2 } });
+    expect(rig.sequences({ state: "ready" })).toEqual([1, 2]);
   });
 
   test("are redriven only up to the queue's capacity", () => {
     const rig = rigOfDead({ queue: { maxItems: 3 } });
     rig.add();
-    expect(deadItems(rig, "redrive", { limit: 100 })).toMatchObject({ sequences: [1, 2], left: 3 });
-    expect(deadItems(rig, "redrive", { limit: 100 })).toMatchObject({ sequences: [], left: 3 });
+    expect(rig.bulk("redrive")).toMatchObject({ counts: { dead: 2 }, isFull: true });
+    expect(rig.bulk("redrive")).toMatchObject({ counts: { dead: 0 }, isFull: true });
+    expect(rig.sequences({ state: "dead" })).toEqual([3, 4, 5]);
   });
 
   test("are selected by ticket, code and age", () => {
     const rig = rigOfDead();
-    const limit = 100;
-    const sequences = new Set([2, 4, 77]);
-    expect(deadItems(rig, "redrive", { limit, code: "OTHER" })).toMatchObject({ left: 0 });
-    expect(deadItems(rig, "redrive", { limit, olderThanMs: 4_500 })).toMatchObject({
-      sequences: [1],
-      left: 0,
-    });
-    expect(deadItems(rig, "discard", { limit, sequences })).toMatchObject({
-      sequences: [2, 4],
-      left: 0,
-    });
+    rig.bulk("redrive", { code: "OTHER" });
+    rig.bulk("redrive", { olderThanMs: 4_500 });
+    expect(rig.sequences({ state: "ready" })).toEqual([1]);
+    rig.bulk("discard", { tickets: [1, 2, 4].map((it) => rig.item(it).ticket) });
+    expect(rig.sequences()).toEqual([1, 3, 5]);
   });
 
   test("are deleted with their idempotency keys when they are discarded", () => {
@@ -156,7 +136,7 @@ describe("many dead items", () => {
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add({ idempotencyKey: "k" });
     worker.reject();
-    deadItems(rig, "discard", { limit: 1 });
+    rig.bulk("discard");
     expect(rig.queue.item(sequence)).toBeUndefined();
     expect(rig.queue.snapshot(rig.nowMs).counts.dead).toBe(0);
     expect(rig.tryAdd({ idempotencyKey: "k" })).toMatchObject({ created: true });
@@ -165,7 +145,7 @@ describe("many dead items", () => {
   test("are not redriven while the queue drains", () => {
     const rig = rigOfDead();
     rig.handle({ type: "drain" });
-    expect(deadItems(rig, "redrive", { limit: 1 })).toMatchObject({
+    expect(rig.call({ type: "bulk", bulk: { action: "redrive", filter: {} } })).toMatchObject({
       refusal: { code: "DRAINING" },
     });
   });

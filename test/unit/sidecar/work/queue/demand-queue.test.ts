@@ -1,6 +1,6 @@
 /** Deadline, delay, cancel, drain, dead letters, retention, changed options. */
 import { describe, expect, test } from "vitest";
-import { rigTickets, DemandRig, rigContract, sentTo } from "../../../../support/demand-rig.ts";
+import { DemandRig, rigContract, sentTo } from "../../../../support/demand-rig.ts";
 import { queueOptions } from "../../../../support/engine-options.ts";
 
 describe("delay and deadline", () => {
@@ -110,9 +110,7 @@ describe("dead letters and outcomes", () => {
   test("dead letters are visible and limited; the oldest are dropped first and counted", () => {
     const rig = new DemandRig({ deadLetter: { maxItems: 2 } });
     endAll(rig, 5, "reject");
-    expect(rig.queue.list({ limit: 10, state: "dead" }).items.map((item) => item.sequence)).toEqual(
-      [4, 5],
-    );
+    expect(rig.sequences({ state: "dead" })).toEqual([4, 5]);
     expect(rig.queue.snapshot(rig.nowMs)).toMatchObject({
       counts: { dead: 2 },
       totals: { deadLettersDropped: 3 },
@@ -193,9 +191,9 @@ describe("item lists", () => {
   test("are paged", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 5; index++) rig.add();
-    const first = rig.queue.list({ limit: 2 });
+    const first = rig.queue.list({}, { limit: 2, after: 0 }, 0);
     expect(first).toMatchObject({ items: [{ sequence: 1 }, { sequence: 2 }], more: true });
-    const last = rig.queue.list({ limit: 3, after: rigTickets("web-0", 7).partsOf(2) });
+    const last = rig.queue.list({}, { limit: 3, after: 2 }, 0);
     expect(last.items.map((item) => item.sequence)).toEqual([3, 4, 5]);
     expect(last.more).toBe(false);
   });

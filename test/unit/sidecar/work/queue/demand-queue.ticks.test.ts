@@ -247,7 +247,7 @@ function playPaused(script: readonly Step[], endsTurn: (index: number) => boolea
   last.credit(1_000);
   rig.elapse(60_000);
   const granted = last.deliveries().map(({ lease, attempt }) => ({ lease, attempt }));
-  return { said, others, granted, items: rig.queue.list({ limit: 1_000 }).items };
+  return { said, others, granted, items: rig.list() };
 }
 
 interface Played {

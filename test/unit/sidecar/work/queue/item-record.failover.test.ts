@@ -10,12 +10,14 @@ import { ItemSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_p
 import type { AddOptions } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { ItemStore } from "../../../../../sidecar/work/items/item-store.ts";
 import type {
+  Checkpoint,
   EndedItem,
   Item,
   ItemState,
   KnownItem,
 } from "../../../../../sidecar/work/core/item.ts";
 import { encodeItem } from "../../../../../sidecar/work/wire/record-codec.ts";
+import { addPage } from "../../../../support/batch-pages.ts";
 import { restoreAtOnce } from "../../../../support/queue-steps.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 
@@ -53,6 +55,9 @@ const addOptions: { [Name in keyof AllOptions]: fc.Arbitrary<AllOptions[Name]> }
   orderingKey: key,
   fairnessKey: key,
   uniqueKey: key,
+  keepExisting: fc.boolean(),
+  kind: fc.constantFrom("a", "b"),
+  maxAttempts: fc.integer({ min: 1, max: 3 }),
   traceparent: key,
   submitter: key,
   origin: fc.record({
@@ -64,7 +69,8 @@ const addOptions: { [Name in keyof AllOptions]: fc.Arbitrary<AllOptions[Name]> }
 };
 
 const settlements = ["complete", "fail", "reject", "release"] as const;
-const actions = [...settlements, "grant", "start", "hold", "add", "cancel", "redrive"] as const;
+const ofWorkers = [...settlements, "grant", "start", "hold", "save", "sleep"] as const;
+const actions = [...ofWorkers, "add", "page", "cancel", "redrive", "restart"] as const;
 
 interface History {
   readonly adds: { options: AddOptions; request: Uint8Array; contractTag: number }[];
@@ -92,12 +98,16 @@ function act(rig: DemandRig, action: string, workerId: string): void {
   const sequences = rig.queue.sequences();
   if (action === "cancel") return void rig.cancel(Math.max(0, ...sequences));
   if (action === "redrive") return sequences.forEach((it) => rig.redrive(it));
+  if (action === "restart") return sequences.forEach((it) => rig.redrive(it, true));
+  if (action === "page") return void addPage(rig, "1.parent.0.name", [{ priority: 9 }]);
   if (action === "add") return void rig.add({ uniqueKey: "u", priority: 9 });
   const worker = rig.provider(workerId, 1);
   worker.credit(-1);
   if (action === "grant" || worker.deliveries().length === 0) return;
   worker.started();
   rig.elapse(3);
+  if (action === "save" || action === "sleep") worker.save(workerId);
+  if (action === "sleep") worker.sleep(5);
   const settlement = settlements.find((it) => it === action);
   if (settlement !== undefined) worker[settlement]();
   if (action === "hold") worker.fail(worker.lease(), { holdKeyMs: 1 });
@@ -121,6 +131,13 @@ function failOver({ queue, nowMs }: DemandRig, nodeId: string): DemandRig {
 function comparable(value: unknown, nowMs: number, name = ""): unknown {
   if (typeof value === "number")
     return /(^at|At|Since|Until)Ms$/.test(name) ? value - nowMs : value;
+  // The time of a save counts only while its attempt runs.
+  if (
+    name === "checkpoint" &&
+    value !== undefined &&
+    (value as Checkpoint).hashBefore === undefined
+  )
+    return comparable({ ...value, savedAtMs: nowMs }, nowMs);
   if (value instanceof Uint8Array) return [...value];
   if (typeof value !== "object" || value === null) return value;
   const entries = Object.entries(value).filter(([field]) => !localFields.includes(field));
@@ -168,7 +185,7 @@ function run({ adds, steps }: History) {
   return { before, after };
 }
 
-const keys = { idempotencyKey: "i", fairnessKey: "f", uniqueKey: "u" };
+const keys = { kind: "k", maxAttempts: 9, idempotencyKey: "i", fairnessKey: "f", uniqueKey: "u" };
 const options = { ...keys, deadlineMs: 900_000, priority: 7, traceparent: "t", submitter: "s" };
 
 /** The property always runs this history, so that no seed misses a field. */
@@ -192,6 +209,9 @@ const example: History = {
     { action: "complete", thenMs: 7 },
     { action: "cancel", thenMs: 7 },
     { action: "complete", thenMs: 0 },
+    { action: "page", thenMs: 0 },
+    { action: "sleep", thenMs: 7 },
+    { action: "save", thenMs: 7 },
   ],
 };
 

@@ -4,7 +4,7 @@ import { DemandRig } from "../../../../support/demand-rig.ts";
 import { restoreQueue } from "../../../../support/queue-steps.ts";
 
 function search({ queue }: DemandRig, query: Partial<ItemSearch>) {
-  const { items, next } = searchItems(new Map([[0, queue]]), { limit: 100, ...query });
+  const { items, next } = searchItems(new Map([[0, queue]]), { limit: 100, ...query }, 0);
   return { found: items.map(({ age }) => age.sequence), next };
 }
 

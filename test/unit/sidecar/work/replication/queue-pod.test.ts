@@ -45,7 +45,7 @@ describe("the next primary", () => {
       say({ case: "complete", value: { lease: done, result: Uint8Array.of(9) } });
       const view = () => ({
         outcomes: rig.queue.outcomes(0, 10),
-        items: rig.queue.list({ limit: 10 }).items,
+        items: rig.queue.list({}, { limit: 10, after: 0 }, 0).items,
         leases: leases.slice(3).map(({ sequence }) => {
           const { delivery, lease } = rig.queue.record(Number(sequence), rig.nowMs) ?? {};
           return [delivery, lease?.nodeId];
@@ -235,7 +235,7 @@ describe("backups", () => {
     rig.set("ended", "a");
     expect(rig.review()).toBe("oldReplica");
     expect(rig.term.queueId).not.toBe(77);
-    expect(rig.queue.list({ limit: 9 }).items).toMatchObject([{ ticket: kept }]);
+    expect(rig.queue.list({}, { limit: 9, after: 0 }, 0).items).toMatchObject([{ ticket: kept }]);
     rig.release();
     expect(rig.all("addedItemEnded")).toMatchObject([{ at: "b", ticket: lost, item: undefined }]);
   });
@@ -274,7 +274,7 @@ describe("an add", () => {
     rig.wait(19_900);
     expect(reply()).toBeUndefined();
     rig.wait(600);
-    const [value] = rig.queue.list({ limit: 1 }).items.map(({ ticket }) => ticket);
+    const [value] = rig.queue.list({}, { limit: 1, after: 0 }, 0).items.map(({ ticket }) => ticket);
     expect(reply()).toMatchObject({ refusal: { code: "QUEUE_AWAY", value } });
   });
 

@@ -86,7 +86,7 @@ function expectSane(rig: PodsRig): void {
   const pods = ["a", "b", "c"].map((it) => rig.pod(it));
   expect(pods.map((it) => it.nextDeadlineMs())).not.toContain(NaN);
   const items = [
-    ...pods.flatMap(({ queue }) => queue?.list({ limit: 100 }).items ?? []),
+    ...pods.flatMap(({ queue }) => queue?.list({}, { limit: 100, after: 0 }, 0).items ?? []),
     ...rig.all("addedItemEnded").flatMap(({ item }) => item ?? []),
   ];
   const replies = rig.all("reply").flatMap(({ reply }) => (reply.kind === "added" ? reply : []));

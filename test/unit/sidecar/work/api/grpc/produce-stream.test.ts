@@ -34,7 +34,7 @@ async function rig() {
     handler.onCommands([create(ProduceCommandSchema, { kind })]);
   send({ case: "open", value: { demand: "echo" } });
   const lookUp = async (ticket: string) => {
-    send({ case: "lookup", value: { number: 1n, ticket } });
+    send({ case: "call", value: { number: 1n, kind: { case: "lookup", value: ticket } } });
     await cluster.time.elapse(1_000);
     return events.at(-1)?.value;
   };

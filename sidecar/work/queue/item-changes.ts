@@ -1,0 +1,188 @@
+/** Cancels, redrives, discards and counts the items of a queue, one by one or by a filter. */
+import { EndedItem, Item, type KnownItem, waitsForRetry } from "../core/item.ts";
+import { invalidCursor, type WorkRefusal } from "../core/refusal.ts";
+import { droppedOutcome } from "../core/ticket.ts";
+import { noItems } from "../items/kinds.ts";
+import { fitsShare, recordRefusal } from "./batch-calls.ts";
+import type { Bulk, BulkSlice, DemandReply } from "./demand-events.ts";
+import type { DemandState } from "./demand-state.ts";
+import { candidatesOf, matchesFilter, maxScannedItems } from "./item-search.ts";
+import { fullRetryMs, isWithin, keyFullRefusal, limitRefusal } from "./queue-full.ts";
+
+/** A slice of a bulk call changes at most this many items, because the queue stands still. */
+export const maxChangedItems = 1_000;
+
+/** With `partFull`, the fairness key or the batch of an item has no room, but others may. */
+type ChangeResult = "changed" | "ignored" | "skipped" | "partFull" | "queueFull";
+
+/** The circumstances of a bulk call. */
+interface BulkTick {
+  readonly nowMs: number;
+  /** Adds wait for capacity, and they came first. */
+  readonly hasWaiters: boolean;
+}
+
+const batchFull: WorkRefusal = {
+  code: "QUEUE_FULL",
+  detail: "The item is of a batch, and batches have their share of the queue. Try again later.",
+  retryAfterMs: fullRetryMs,
+};
+
+export function cancelItem(state: DemandState, sequence: number, nowMs: number): DemandReply {
+  const item = state.store.get(sequence);
+  if (item === undefined) return state.refuse(droppedOutcome());
+  if (item instanceof Item && item.outcome === undefined) cancel(state, item, nowMs);
+  if (item.state === "cancelled") return { kind: "cancelled", sequence, state: item.state };
+  const detail = `The item has already ended as ${item.state}. Nothing was changed.`;
+  return state.refuse({ code: "ALREADY_ENDED", detail, value: item.state });
+}
+
+export function redriveItem(
+  state: DemandState,
+  { sequence, restart }: { readonly sequence: number; readonly restart?: boolean | undefined },
+  nowMs: number,
+): DemandReply {
+  const item = state.store.get(sequence);
+  if (item === undefined) return state.refuse(droppedOutcome());
+  if (item.state === "delayed" && restart !== true) {
+    wake(state, item, nowMs);
+    return { kind: "woken" };
+  }
+  if (item instanceof EndedItem || item.state !== "dead") {
+    const only = restart ? "dead item can be restarted" : "dead or delayed item can be redriven";
+    const detail = `The item is ${item.state}. Only a ${only}.`;
+    return state.refuse({ code: "INVALID_ARGUMENT", detail, value: item.state });
+  }
+  const refusal = state.closedRefusal ?? redriveRefusal(state, item);
+  if (refusal !== undefined) return state.refuse(refusal);
+  if (!hasCapacity(state, item)) return state.refuseFull(limitRefusal(state), nowMs);
+  state.store.redrive(item, nowMs, restart);
+  return { kind: "redriven", sequence, state: item.state };
+}
+
+/** Handles one slice of a bulk call. */
+export function changeItems(state: DemandState, bulk: Bulk, tick: BulkTick): DemandReply {
+  const range = parseBulkCursor(bulk.cursor ?? `0.${String(state.tickets.last)}`);
+  if (range === undefined) return state.refuse(invalidCursor);
+  const needsRoom = bulk.action === "redrive" && bulk.filter.state !== "delayed";
+  if (needsRoom && state.closedRefusal !== undefined) return state.refuse(state.closedRefusal);
+  const batch = batchToSeal(bulk);
+  if (batch !== undefined) {
+    const refusal = recordRefusal(state, batch);
+    if (refusal !== undefined) return state.refuse(refusal);
+    state.store.batches.cancel(batch, tick.nowMs);
+  }
+  return { kind: "slice", slice: changeSlice(state, bulk, range, tick) };
+}
+
+/** The batch that a bulk call cancels as a whole, if it does. */
+export function batchToSeal({ action, filter, limit, cursor }: Bulk): string | undefined {
+  const isWhole = Object.values(filter).filter((it) => it !== undefined).length === 1;
+  const isFirst = cursor === undefined && limit === undefined;
+  return action === "cancel" && isWhole && isFirst ? filter.batch : undefined;
+}
+
+/**
+ * A cursor has the last sequence that was looked at, and the last that existed at the start.
+ * @returns undefined if the text is no cursor.
+ */
+export function parseBulkCursor(cursor: string): [after: number, through: number] | undefined {
+  const found = /^(\d{1,15})\.(\d{1,15})$/.exec(cursor);
+  return found === null ? undefined : [Number(found[1]), Number(found[2])];
+}
+
+function changeSlice(
+  state: DemandState,
+  bulk: Bulk,
+  [after, through]: readonly [number, number],
+  tick: BulkTick,
+): BulkSlice {
+  const { action, filter, limit = Infinity } = bulk;
+  const slice = { counts: noItems(), skipped: 0, isFull: false };
+  let changesLeft = action === "count" ? limit : Math.min(limit, maxChangedItems);
+  let scansLeft = maxScannedItems;
+  let last = after;
+  for (const item of candidatesOf(state.store, filter, after)) {
+    if (item.sequence > through) break;
+    if (scansLeft === 0 || changesLeft === 0) {
+      return { ...slice, next: `${String(last)}.${String(through)}` };
+    }
+    scansLeft -= 1;
+    last = item.sequence;
+    if (!matchesFilter(item, filter, tick.nowMs)) continue;
+    const before = item.state;
+    const result = change(state, item, bulk, tick);
+    if (result === "queueFull") return { ...slice, isFull: true };
+    if (result === "partFull") slice.isFull = true;
+    if (result === "skipped") slice.skipped += 1;
+    if (result !== "changed") continue;
+    slice.counts[before] += 1;
+    changesLeft -= 1;
+  }
+  return slice;
+}
+
+function change(
+  state: DemandState,
+  item: KnownItem,
+  { action, filter, restart }: Bulk,
+  { nowMs, hasWaiters }: BulkTick,
+): ChangeResult {
+  if (action === "count") return "changed";
+  if (item instanceof EndedItem) return "ignored";
+  if (action === "cancel") {
+    if (item.outcome !== undefined) return "ignored";
+    cancel(state, item, nowMs);
+  } else if (filter.state === "delayed") {
+    // These items are open, so they need no capacity, and a draining queue takes them too.
+    if (!waitsForRetry(item)) return "ignored";
+    wake(state, item, nowMs);
+  } else if (item.state !== "dead") {
+    return "ignored";
+  } else if (action === "discard") {
+    state.store.discard(item);
+  } else {
+    if (state.store.ready.uniqueKeys.hasNewer(item)) return "skipped";
+    if (redriveRefusal(state, item) !== undefined) return "partFull";
+    if (hasWaiters || !hasCapacity(state, item)) return "queueFull";
+    state.store.redrive(item, nowMs, restart);
+  }
+  return "changed";
+}
+
+function cancel(state: DemandState, item: Item, nowMs: number): void {
+  const lease = item.state === "leased" ? item.lease : undefined;
+  const system = { code: "CANCELLED", message: "the producer cancelled the item" } as const;
+  state.settler.withdraw(item, "cancelled", system, nowMs);
+  if (lease === undefined) return;
+  state.notifyCancelled(item, system.message);
+  state.channels.release(lease.provider);
+}
+
+/** The item continues its run. Its record still has the delay, and so must be written again. */
+function wake({ store }: DemandState, item: Item, nowMs: number): void {
+  store.markChanged(item);
+  store.wake(item, nowMs);
+}
+
+/** A redriven item needs no memory, because it is already stored. */
+function hasCapacity(state: DemandState, { request }: Item): boolean {
+  return isWithin(state, { items: 1, bytes: request.length }, state.options.queue);
+}
+
+/** Why the keys or the batch of a dead item forbid its redrive, if they do. */
+function redriveRefusal(state: DemandState, item: Item): WorkRefusal | undefined {
+  const { uniqueKeys } = state.store.ready;
+  const { batch, request, fairnessKey } = item;
+  const growth = { items: 1, bytes: request.length, byKey: new Map([[fairnessKey, 1]]) };
+  if (batch !== undefined && !fitsShare(state, batch, growth)) return batchFull;
+  if (!uniqueKeys.hasNewer(item)) return keyFullRefusal(state, fairnessKey);
+  const open = item.isSuperseded ? undefined : uniqueKeys.first(item.uniqueKey);
+  const detail =
+    open === undefined
+      ? "A newer request with the same unique key has started since, and this one would undo " +
+        "it. Discard the item, or add its request again."
+      : `The item ${open.ticket} has the same unique key and a newer request. Let it run, or ` +
+        "cancel it first.";
+  return { code: "INVALID_ARGUMENT", detail, value: item.uniqueKey ?? "" };
+}
