@@ -1,5 +1,6 @@
 import { Command } from "commander";
 import { configMapYaml, loadManifests } from "../up/index.ts";
+import { adminCommands } from "./admin-commands.ts";
 import { certsCommand } from "./certs-command.ts";
 import { checkCommand } from "./check-command.ts";
 import type { CommandContext } from "./command-context.ts";
@@ -28,6 +29,7 @@ export function createCommands(context: CommandContext): Command {
   upCommand(program, context);
   workCommands(program, context);
   itemsCommand(program, context);
+  adminCommands(program, context);
   consoleCommand(program, context);
   contractCommand(program, context);
   certsCommand(program, context);

@@ -1,5 +1,7 @@
 /** `spillway items`: lists the items of all pods, the newest first. */
 import { type Command, Option } from "commander";
+import { parseDuration } from "../../runtime/index.ts";
+import { addFilterOptions } from "./admin-commands.ts";
 import { formatSeconds } from "../../runtime/pure/duration-format.ts";
 import type { ClusterFlags } from "./cluster-flags.ts";
 import type { CommandContext } from "./command-context.ts";
@@ -14,6 +16,7 @@ import { printable } from "../printable.ts";
 import { addTargetOptions, takeTarget } from "../target.ts";
 
 interface ItemsFlags extends ClusterFlags, Omit<ItemFilter, "demand"> {
+  readonly olderThan?: string;
   readonly limit: number;
   readonly json?: true;
 }
@@ -34,11 +37,14 @@ export function itemsCommand(program: Command, { host, onDone }: CommandContext)
     .description("List the items of all pods, the newest first.")
     .usage("[options] FOLDER [DEMAND] | -n NAMESPACE [DEMAND]")
     .argument("[words...]", "the folder, and the name of a Demand (default: all)")
-    .addOption(new Option("--state <state>", "only items in this state").choices(itemStates))
-    .option("--key <key>", "only items with this key, of any kind")
-    .option("--code <code>", "only items whose last failure has this code")
+    .addOption(new Option("--state <state>", "only items in this state").choices(itemStates));
+  addFilterOptions(command)
+    .option("--key <key>", "only items that have this as any of their keys")
     .option("--worker <pod>", "only items with an attempt at this worker")
-    .option("--search <text>", "only items with this key, end of a ticket, or text in their error")
+    .option(
+      "--search <text>",
+      "only items with this key, kind, end of a ticket, or text in their error",
+    )
     .option(
       "--limit <count>",
       `most items to list, up to ${maxItems}`,
@@ -49,8 +55,11 @@ export function itemsCommand(program: Command, { host, onDone }: CommandContext)
   addTargetOptions(command).action(async (given: string[], flags: ItemsFlags) => {
     const hasDemand = given.length > (flags.namespace === undefined ? 1 : 0);
     const { target, args } = takeTarget(command, given, hasDemand ? ["DEMAND"] : []);
-    const { state, key, code, worker, search, limit } = flags;
-    const filter = { demand: args[0], state, key, code, worker, search };
+    const { state, kind, batch, fairnessKey, code, key, worker, search, limit } = flags;
+    const age = flags.olderThan === undefined ? undefined : parseDuration(flags.olderThan);
+    if (age?.ok === false) command.error(`error: --older-than: ${age.error.message}`);
+    const chosen = { state, kind, batch, fairnessKey, code, key, worker, search };
+    const filter = { demand: args[0], ...chosen, olderThanMs: age?.ok ? age.valueMs : undefined };
     const exitStatus = await reportingErrors(async () => {
       const source = await openSource(target, host);
       const listed = await findQueues(source, filter.demand)
@@ -82,10 +91,13 @@ async function listItems(queues: Queues, filter: ItemFilter, limit: number): Pro
 }
 
 function format({ items, hasMore, problems }: ListedItems, nowMs: number): string {
+  // A batch's id is long, and most Demands have neither label.
+  const labels = (["kind", "batch"] as const).filter((name) => items.some((it) => it[name]));
   const rows = items.map((item) =>
     [
       item.ticket,
       item.demand,
+      ...labels.map((name) => item[name] ?? "-"),
       item.pod,
       item.state,
       formatSeconds(Math.max(0, nowMs - item.createdAtMs)),
@@ -99,6 +111,7 @@ function format({ items, hasMore, problems }: ListedItems, nowMs: number): strin
   const head = [
     "TICKET",
     "DEMAND",
+    ...labels.map((name) => name.toUpperCase()),
     "POD",
     "STATE",
     "AGE",

@@ -224,6 +224,7 @@ export interface ItemFilter {
   /** The id of a batch. */
   readonly batch?: string;
   readonly fairnessKey?: string;
+  readonly olderThanMs?: number;
   /** Any key of an item. */
   readonly key?: string;
   readonly code?: string;

@@ -1,5 +1,5 @@
 /** The changes of items and holds. `spillway redrive` uses them for a single ticket. */
-import { changeItems, liftHolds, redriveItems, sentence } from "../inspect/index.ts";
+import { bulkItems, changeItems, liftHolds, sentence } from "../inspect/index.ts";
 import type { ChangeResult, Changes, Coverage } from "./api.ts";
 import { demandOfTicket } from "./item-views.ts";
 import { findQueues, queryQueues } from "./query-queues.ts";
@@ -42,14 +42,13 @@ export async function redriveCode(
   request: Changes["redrive-code"],
 ): Promise<ChangeResult> {
   const { endpoints, silent } = await findQueues(source, request.demand);
-  const { body } = await redriveItems(endpoints, { ...request, olderThan: undefined });
-  const { redriven, left, skipped, problems } = body;
-  const why =
-    redriven < request.limit ? "because the queue is full" : "beyond the count that you agreed to";
+  const { demand, code, limit } = request;
+  const bulk = { demand, action: "redrive", filter: { code }, limit } as const;
+  const { items, isFull, skipped, problems } = await bulkItems(endpoints, bulk);
   return {
-    changed: redriven,
+    changed: items,
     problems: [
-      ...(left === 0 ? [] : [`Still dead with this error, ${why}: ${left}.`]),
+      ...(isFull ? ["Others are still dead with this error, because the queue is full."] : []),
       ...(skipped ? [`Skipped, because their unique keys have newer requests: ${skipped}.`] : []),
       ...unreached("Items", silent, problems),
     ],
@@ -62,9 +61,9 @@ export async function runRetries(
   { demand, code }: Changes["run-retries"],
 ): Promise<ChangeResult> {
   const { endpoints, silent } = await findQueues(source, demand);
-  const all = { state: "delayed", olderThan: undefined, limit: Infinity } as const;
-  const { body } = await redriveItems(endpoints, { demand, code, ...all });
-  return { changed: body.redriven, problems: unreached("Items", silent, body.problems) };
+  const filter = { state: "delayed", code } as const;
+  const { items, problems } = await bulkItems(endpoints, { demand, action: "redrive", filter });
+  return { changed: items, problems: unreached("Items", silent, problems) };
 }
 
 export async function liftDemandHolds(

@@ -50,12 +50,15 @@ export {
   type ReportedStep,
 } from "./queue-reports.ts";
 export {
+  type BulkFilter,
+  bulkItems,
+  type BulkOutcome,
+  type BulkRequest,
   liftHolds,
-  maxRedrive,
-  type RedriveResult,
-  redriveItems,
-  type RedriveRequest,
-} from "./redrive-items.ts";
+  readBatch,
+  type ReportedBatch,
+  setPaused,
+} from "./demand-admin.ts";
 export {
   maxWaitSeconds,
   assertValidJson,

@@ -253,7 +253,7 @@ export function changeItems(
   return fetchParsed(endpoint, { method: "POST", path, body, needsToken: true }, itemChanges);
 }
 
-function queryString(query: object): string {
+export function queryString(query: object): string {
   const given = Object.entries(query).filter(([, value]) => value !== undefined);
   return given.length === 0 ? "" : `?${new URLSearchParams(given).toString()}`;
 }

@@ -3,6 +3,7 @@ import { seeStatus, InspectError } from "./inspect-error.ts";
 import type { OpsResult, SidecarEndpoint } from "./sidecar-endpoint.ts";
 import { throwIfBadInput } from "./sidecar-problem.ts";
 import { fetchDemands } from "./sidecar-report.ts";
+import { validateKind } from "../../runtime/pure/item-key.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 
 export interface SendRequest {
@@ -11,6 +12,7 @@ export interface SendRequest {
   readonly json: string;
   /** How long to wait for the outcome. If undefined, only the ticket is awaited. */
   readonly waitSeconds: number | undefined;
+  readonly kind?: string | undefined;
 }
 
 /** The sidecar's HTTP response. */
@@ -51,12 +53,20 @@ export async function sendItem(
   request: SendRequest,
 ): Promise<SendResult> {
   assertValidJson(request.json);
+  const { kind } = request;
+  const invalid = validateKind(kind);
+  if (invalid !== undefined) {
+    throw new InspectError("ARGUMENT_INVALID", "--kind is not valid", invalid);
+  }
   const host = await findHost(endpoints, request.demand);
   const wait = request.waitSeconds;
   const response = await host.request({
     method: "POST",
     path: `/v1/demands/${encodeURIComponent(request.demand)}/items`,
-    headers: wait === undefined ? {} : { prefer: `wait=${wait}` },
+    headers: {
+      ...(wait !== undefined && { prefer: `wait=${wait}` }),
+      ...(kind !== undefined && { "spillway-kind": kind }),
+    },
     body: request.json,
     timeoutMs: (wait ?? 0) * 1_000 + responseMarginMs,
   });

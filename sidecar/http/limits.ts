@@ -39,8 +39,6 @@ export const apiLimits = {
   pullItems: 100,
   /** Bytes of JSON after which a pull takes no further item. */
   pullJsonLength: 16 * 1024 * 1024,
-  /** Dead items that one call redrives or discards. */
-  deadItems: 1_000,
   /** `Prefer: wait`, `?wait=`, the wait of a pull, and how long a call waits for capacity. */
   waitMs: 300_000,
   /** The time for receiving a request's headers. */

@@ -5,11 +5,7 @@ import { acceptBytes, acceptJson, acceptPayloads } from "../http/bodies/body-par
 import { parseBatchBody, parseSettleBody } from "../http/bodies/json-body.ts";
 import { capabilityRoutes, pullRoute } from "../work/api/http/capability-routes.ts";
 import { contractRoutes } from "../work/api/http/contract-routes.ts";
-import {
-  discardItemsRoute,
-  liftHoldsRoute,
-  redriveItemsRoute,
-} from "../work/api/http/dead-item-routes.ts";
+import { adminRoutes } from "../work/api/http/admin-routes.ts";
 import { demandRoutes } from "../work/api/http/demand-routes.ts";
 import { addRoute, itemRoutes } from "../work/api/http/item-routes.ts";
 import { completeRoute, leaseRoutes, settleRoute } from "../work/api/http/lease-routes.ts";
@@ -59,9 +55,7 @@ export function appRoutes(
       acceptJson(others, context);
       itemRoutes(others, context);
       demandRoutes(others, context);
-      redriveItemsRoute(others, context, "demand");
-      discardItemsRoute(others, context);
-      liftHoldsRoute(others, context, "demand");
+      adminRoutes(others, context);
       capabilityRoutes(others, context, presences);
       contractRoutes(others, context);
       leaseRoutes(others, settler);

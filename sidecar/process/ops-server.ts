@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { acceptJson, acceptPayloads } from "../http/bodies/body-parsers.ts";
 import { listCapabilitiesRoute } from "../work/api/http/capability-routes.ts";
-import { liftHoldsRoute, redriveItemsRoute } from "../work/api/http/dead-item-routes.ts";
+import { adminRoutes } from "../work/api/http/admin-routes.ts";
 import { listDemandsRoute } from "../work/api/http/demand-routes.ts";
 import {
   closeServer,
@@ -21,7 +21,7 @@ import { explainSessionRoute } from "../sessions/api/http/explain-session-route.
 import { listSessionsRoute } from "../sessions/api/http/list-route.ts";
 import { listIndexesRoute, searchRoute } from "../sessions/api/http/search-route.ts";
 import { tierRoutes } from "../sessions/api/http/tier-routes.ts";
-import { checkOpsToken, type OpsTokens, requireOpsToken } from "./ops-tokens.ts";
+import { type OpsTokens, requireOpsToken } from "./ops-tokens.ts";
 import { ringRoutes } from "./ring-routes.ts";
 import { listenOnSocket } from "../http/server/unix-socket.ts";
 import { redactedExplanation } from "../work/service/explanation-view.ts";
@@ -46,12 +46,12 @@ const sharingHeaders = [
 /**
  * The operations listener, for administrators and the command `spillway`. It lists peers, demands,
  * capabilities and tiers, drains the node, adds one item and waits for it, explains why an item
- * waits, redrives items, lifts holds, and shows when sessions were used and when they expire.
+ * waits, administers Demands, and shows when sessions were used and when they expire.
  *
  * In a pod it listens on loopback, so anybody who may forward the pod's ports can call it. Under
- * `spillway up` it is a unix socket. Items, the tickets of others, workers' errors and search
- * results therefore need a token from the application's listener (`ops-tokens.ts`). Even with it,
- * nobody can pull or settle items here, or read sessions.
+ * `spillway up` it is a unix socket. Showing or changing items, the tickets of others, workers'
+ * errors and search results therefore need a token from the application's listener
+ * (`ops-tokens.ts`). Even with it, nobody can pull or settle items here, or read sessions.
  */
 export class OpsServer {
   /** For tests that inject calls. */
@@ -95,24 +95,12 @@ export class OpsServer {
       explainSessionRoute(items, components);
       ringRoutes(items, components.node);
     });
-    void this.app.register(async (redrives) => {
-      refuseUnconfigured(redrives, components.node);
-      acceptJson(redrives, components);
-      // Running retries again and again would use up their attempts.
-      redrives.addHook<{ Body: { readonly state?: string } }>("preHandler", async (call, reply) =>
-        call.body.state === "delayed"
-          ? checkOpsToken(components.opsTokens, call, reply)
-          : undefined,
-      );
-      // `spillway redrive` calls each pod itself, and adds up what they report.
-      redriveItemsRoute(redrives, components, "pod");
-    });
     void this.app.register(async (guarded) => {
       requireOpsToken(guarded, components.opsTokens);
       refuseUnconfigured(guarded, components.node);
       acceptJson(guarded, components);
       ownItemRoutes(guarded, components);
-      liftHoldsRoute(guarded, components, "pod");
+      adminRoutes(guarded, components);
       searchRoute(guarded, components, false);
     });
     void this.app.register(async (payloads) => {
@@ -177,6 +165,7 @@ function withoutTickets({ lastDead, progress, schedules, ...report }: DemandRepo
     lastDead: lastDead && { ...lastDead, ticket: "" },
     progress: progress && { ...progress, ticket: "" },
     schedules: schedules?.map((it) => ({ ...it, ticket: undefined })),
+    stalledBatches: report.stalledBatches?.map((it) => ({ ...it, id: "" })),
   };
 }
 

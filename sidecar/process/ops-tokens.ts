@@ -1,5 +1,5 @@
 /**
- * Tokens for the routes of the operations listener that show items or search results.
+ * Tokens for the routes of the operations listener that show or change items, or search.
  *
  * Whoever can call the application's listener may read all that anyway, and gets a token there. It
  * is its own expiry with an HMAC (RFC 2104), so the sidecar stores only one key, however many it
@@ -7,7 +7,7 @@
  * restart. The expiry is on the monotonic clock, so setting the time does not prolong it.
  */
 import { createHmac, randomBytes } from "node:crypto";
-import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyInstance } from "fastify";
 import type { Clock } from "../../runtime/pure/ports.ts";
 import { hasBearerToken } from "../http/server/app-server.ts";
 import { sendProblem } from "../http/problems/problem.ts";
@@ -63,21 +63,14 @@ export function opsTokenRoute(app: FastifyInstance, tokens: OpsTokens): void {
 
 /** Makes every route of a scope refuse calls without a valid token, before it reads their body. */
 export function requireOpsToken(scope: FastifyInstance, tokens: OpsTokens): void {
-  scope.addHook("onRequest", async (request, reply) => checkOpsToken(tokens, request, reply));
-}
-
-/** @returns the refusal that was sent, or undefined if the request has a valid token. */
-export function checkOpsToken(
-  tokens: OpsTokens,
-  { headers }: Pick<FastifyRequest, "headers">,
-  reply: FastifyReply,
-): FastifyReply | undefined {
-  if (tokens.accepts(headers.authorization)) return undefined;
-  const detail =
-    "This call needs a token of this sidecar that is less than 15 minutes old. Get one with " +
-    "POST /v1/ops-tokens on the application's socket, and send it as Authorization: Bearer.";
-  return sendProblem(reply.header("www-authenticate", "Bearer"), {
-    code: "UNAUTHENTICATED",
-    detail,
+  scope.addHook("onRequest", async ({ headers }, reply) => {
+    if (tokens.accepts(headers.authorization)) return undefined;
+    const detail =
+      "This call needs a token of this sidecar that is less than 15 minutes old. Get one with " +
+      "POST /v1/ops-tokens on the application's socket, and send it as Authorization: Bearer.";
+    return sendProblem(reply.header("www-authenticate", "Bearer"), {
+      code: "UNAUTHENTICATED",
+      detail,
+    });
   });
 }

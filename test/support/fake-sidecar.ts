@@ -83,7 +83,7 @@ function responseTo(method: string, url: string): [number, Json] {
       return [200, { state: "ready", reasons: [reason] }];
     }
     case "POST /v1/demands/thumbnails/redrive":
-      return [200, { redriven: 2, left: 0 }];
+      return [200, { changed: 2, skipped: 0, isFull: false }];
     case "POST /v1/demands/thumbnails/items":
       return [202, { ticket: "t-1", state: "ready" }];
     default:

@@ -2,6 +2,9 @@
  * An in-memory NodeService with one demand and one capability that share a queue. It has no lease
  * expiry, peers or retries. Tests of the APIs in front of a node use it.
  */
+import { create } from "@bufbuild/protobuf";
+import { type Batch, BatchSchema } from "../../proto/gen/spillway/app/v1/work_pb.ts";
+import { noItems, totalOf } from "../../sidecar/work/items/kinds.ts";
 import type { NodeService } from "../../sidecar/node/ports.ts";
 import type { Result, ProblemCode, Refusal } from "../../sidecar/refusals/refusal.ts";
 import type { PeerView } from "../../sidecar/peers/peer-view.ts";
@@ -9,8 +12,9 @@ import type {
   AddOptions,
   NotReadyReason,
   CapabilityView,
-  DeadItemsQuery,
-  DeadItemsResult,
+  Bulk,
+  BulkResult,
+  ItemFilter,
   ExplanationView,
   ItemsPage,
   ItemsQuery,
@@ -31,6 +35,7 @@ import { MemorySessions } from "./memory-sessions.ts";
 /** Mutable half of an item. */
 interface Item {
   readonly ticket: string;
+  readonly sequence: number;
   readonly request: Uint8Array;
   readonly options: AddOptions;
   state: ItemState;
@@ -41,6 +46,8 @@ interface Item {
   outcome: Outcome | undefined;
   /** A release with a delay sets it until the delay has passed. */
   isDelayed: boolean;
+  checkpoint?: Uint8Array | undefined;
+  generation?: number;
 }
 
 /** Names of the one demand, the one capability and their contract. */
@@ -67,8 +74,12 @@ export class MemoryNode implements NodeService, WorkService {
   drains = 0;
   /** Every call of `settle`, in order. */
   readonly settled: { readonly lease: string; readonly verb: Settlement }[] = [];
-  /** Every call of `deadItems`, in order. */
-  readonly deadQueries: object[] = [];
+  /** Every call of `bulk`, in order. */
+  readonly bulks: Bulk[] = [];
+  /** The most items that one call of `bulk` looks at. */
+  sliceItems = 1_000;
+  isPaused = false;
+  readonly batches = new Map<string, Batch>();
   /** Presences that are open. */
   readonly presences = new Set<string>();
   /** Every reason passed to `reportNotReady`, in order. */
@@ -104,7 +115,7 @@ export class MemoryNode implements NodeService, WorkService {
 
   demands(): readonly DemandReport[] {
     const { demand, request, response } = this.#options;
-    const counts = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+    const counts = noItems();
     for (const item of this.#items.values()) counts[item.state] += 1;
     return [
       {
@@ -117,7 +128,7 @@ export class MemoryNode implements NodeService, WorkService {
         maxProviders: 10,
         deficit: 1,
         providers: [],
-        paused: false,
+        paused: this.isPaused,
       },
     ];
   }
@@ -157,6 +168,7 @@ export class MemoryNode implements NodeService, WorkService {
     const ticket = `t${String(this.#sequence)}`;
     const item: Item = {
       ticket,
+      sequence: this.#sequence,
       request: new Uint8Array(request),
       options,
       state: "ready",
@@ -191,14 +203,11 @@ export class MemoryNode implements NodeService, WorkService {
     return this.waitsWhenFull;
   }
 
-  async items(demand: string, { limit, state, after }: ItemsQuery): Promise<Result<ItemsPage>> {
+  async items(demand: string, query: ItemsQuery): Promise<Result<ItemsPage>> {
+    const { limit, filter, cursor = "0" } = query;
     if (demand !== this.#options.demand) return refuse("UNKNOWN_DEMAND");
-    if (after !== undefined && !this.#items.has(after)) return refuse("INVALID_ARGUMENT");
-    const tickets = [...this.#items.keys()];
-    const found = tickets
-      .slice(after === undefined ? 0 : tickets.indexOf(after) + 1)
-      .flatMap((ticket) => this.#items.get(ticket) ?? [])
-      .filter((item) => state === undefined || item.state === state);
+    if (!/^\d+$/.test(cursor)) return refuse("INVALID_ARGUMENT");
+    const found = this.#matching(filter, Number(cursor));
     const items = found.slice(0, limit).map((item) => this.#view(item));
     return { ok: true, value: { items, more: found.length > limit } };
   }
@@ -235,31 +244,48 @@ export class MemoryNode implements NodeService, WorkService {
     return { ok: true, value: this.#view(item) };
   }
 
-  async redrive(ticket: string): Promise<Result<ItemInfo>> {
+  async redrive(ticket: string, restart = false): Promise<Result<ItemInfo>> {
     const item = this.#items.get(ticket);
     if (item === undefined) return this.item(ticket);
     if (item.state !== "dead") return refuse("INVALID_ARGUMENT");
+    if (restart) [item.checkpoint, item.generation] = [undefined, (item.generation ?? 0) + 1];
     item.outcome = undefined;
     item.failed = 0;
     this.#requeue(item);
     return this.item(ticket);
   }
 
-  async deadItems(
-    demand: string,
-    action: "redrive" | "discard",
-    query: DeadItemsQuery,
-  ): Promise<Result<DeadItemsResult>> {
-    this.deadQueries.push({ action, ...query });
+  async bulk(demand: string, bulk: Bulk): Promise<Result<BulkResult>> {
+    const { action, filter, limit = Infinity, cursor = "0" } = bulk;
+    this.bulks.push(bulk);
     if (demand !== this.#options.demand) return refuse("UNKNOWN_DEMAND");
-    const dead = [...this.#items.values()].filter(({ state }) => state === "dead");
-    const taken = dead.slice(0, query.limit);
-    for (const { ticket } of taken) {
-      if (action === "redrive") await this.redrive(ticket);
-      else this.#items.delete(ticket);
+    const found = this.#matching(filter, Number(cursor));
+    const counts = noItems();
+    let last = cursor;
+    for (const [index, { ticket, sequence, state, outcome }] of found.entries()) {
+      if (index === this.sliceItems || totalOf(counts) === limit) {
+        return { ok: true, value: { counts, skipped: 0, isFull: false, next: last } };
+      }
+      last = String(sequence);
+      if (action === "cancel" ? outcome : action !== "count" && state !== "dead") continue;
+      counts[state] += 1;
+      if (action === "cancel") await this.cancel(ticket);
+      if (action === "redrive") await this.redrive(ticket, bulk.restart);
+      if (action === "discard") this.#items.delete(ticket);
     }
-    return { ok: true, value: { done: taken.length, left: dead.length - taken.length } };
+    return { ok: true, value: { counts, skipped: 0, isFull: false } };
   }
+
+  setPaused: WorkService["setPaused"] = async (_demand, isPaused) => {
+    const hasChanged = this.isPaused !== isPaused;
+    this.isPaused = isPaused;
+    return { ok: true, value: { hasChanged } };
+  };
+
+  batch: WorkService["batch"] = async (_demand, { id }) => ({
+    ok: true,
+    value: this.batches.get(id) ?? create(BatchSchema),
+  });
 
   liftHolds: WorkService["liftHolds"] = async () => ({ ok: true, value: { lifted: 0 } });
   acknowledge: WorkService["acknowledge"] = () => undefined;
@@ -335,7 +361,8 @@ export class MemoryNode implements NodeService, WorkService {
     if (settlement.kind === "heartbeat" && item.lease === lease && item.state === "cancelled") {
       return { ok: true, value: { state: "cancelled", cancelled: true } };
     }
-    if (settlement.kind !== "heartbeat" && this.#occupied.delete(lease)) this.#notifyChange();
+    const goesOn = settlement.kind === "heartbeat" || settlement.kind === "save";
+    if (!goesOn && this.#occupied.delete(lease)) this.#notifyChange();
     if (item.lease !== lease || item.state !== "leased") return refuse("STALE_LEASE");
     switch (settlement.kind) {
       case "complete":
@@ -357,6 +384,9 @@ export class MemoryNode implements NodeService, WorkService {
           this.#notifyChange();
         }, settlement.delayMs).unref();
         this.#requeue(item);
+        break;
+      case "save":
+        item.checkpoint = settlement.checkpoint;
         break;
       case "heartbeat":
         item.progress = settlement.progress ?? item.progress;
@@ -428,6 +458,17 @@ export class MemoryNode implements NodeService, WorkService {
     return this.#items.get(ticket)?.options;
   }
 
+  /** It knows only the state, the kind and the tickets of a filter. */
+  #matching({ state, kind, tickets }: ItemFilter, after: number): Item[] {
+    return [...this.#items.values()].filter(
+      (item) =>
+        item.sequence > after &&
+        item.state === (state ?? item.state) &&
+        item.options.kind === (kind ?? item.options.kind) &&
+        tickets?.includes(item.ticket) !== false,
+    );
+  }
+
   #pending(): number {
     return [...this.#items.values()].filter((item) => item.outcome === undefined).length;
   }
@@ -448,12 +489,15 @@ export class MemoryNode implements NodeService, WorkService {
     item.acquired += 1;
     item.lease = `${item.ticket}-${String(item.acquired)}`;
     this.#occupied.add(item.lease);
-    const { deadlineMs, traceparent } = item.options;
+    const { deadlineMs, traceparent, kind } = item.options;
     return {
       ticket: item.ticket,
       lease: item.lease,
       attempt: item.failed + 1,
       request: item.request,
+      kind,
+      checkpoint: item.checkpoint,
+      generation: item.generation,
       ...(deadlineMs === undefined ? {} : { deadlineMs }),
       ...(traceparent === undefined ? {} : { traceparent }),
     };
@@ -483,7 +527,8 @@ export class MemoryNode implements NodeService, WorkService {
       ticket: item.ticket,
       demand: this.#options.demand,
       state: item.state,
-      sequence: 0,
+      sequence: item.sequence,
+      kind: item.options.kind,
       acquired: item.acquired,
       failed: item.failed,
       priority: item.options.priority ?? 4,

@@ -147,20 +147,26 @@ export const opsRoutes = [
     path: "/v1/items/{ticket}/explain",
     what: "says why an item is not moving. Only with a token does it name other items, or quote an error",
   },
-  {
-    method: "POST",
-    path: "/v1/demands/{demand}/redrive",
-    what: "tries dead items again, in this pod only. With a token it also runs retries now",
-  },
-  {
-    method: "POST",
-    path: "/v1/demands/{demand}/lift-holds",
-    what: "with a token: ends holds of fairness keys, in this pod only",
-  },
+  ...(
+    [
+      ["GET", "counts", "counts items"],
+      ["POST", "cancel", "cancels open items"],
+      ["POST", "redrive", "tries dead items again, or runs retries now"],
+      ["POST", "discard", "deletes dead items"],
+      ["POST", "pause", "pauses the Demand"],
+      ["POST", "resume", "ends that pause"],
+      ["GET", "batches/{id}", "shows a batch"],
+      ["POST", "lift-holds", "ends holds of fairness keys"],
+    ] as const
+  ).map(([method, route, what]) => ({
+    method,
+    path: `/v1/demands/{demand}/${route}`,
+    what: `with a token: ${what}`,
+  })),
   {
     method: "GET",
     path: "/v1/demands",
-    what: "lists Demands. On the port, their tickets are empty without a token",
+    what: "lists Demands. On the port, their tickets and the ids of batches are empty without a token",
   },
   {
     method: "GET",
@@ -288,7 +294,7 @@ function opsSection(): string {
   const rows = opsRoutes.map(({ method, path, what }) => `| \`${method} ${path}\` | ${what} |`);
   return `## Operations listener
 
-The commands \`spillway status\`, \`send\`, \`explain\`, \`redrive\` and \`sessions\` use this second listener. In a cluster it listens on
+The commands \`spillway status\`, \`send\`, \`explain\`, \`sessions\` and those that change items use this second listener. In a cluster it listens on
 127.0.0.1, port 17080, and \`spillway\` uses a port forward. So everybody who may forward ports of the pod can call it. It refuses calls
 with the header \`Origin\`, and calls whose \`Host\` is not an IP address. A POST to this port needs the header
 \`Spillway-Ops: 1\`. With \`spillway up\` it is a unix socket, which only the user

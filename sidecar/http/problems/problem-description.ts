@@ -64,6 +64,13 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
     meaning: "The stream of the presence that the pull names is not open.",
     remedy: "Open `GET /v1/capabilities/{capability}/presence` again, and use the new id.",
   },
+  UNKNOWN_BATCH: {
+    title: "Unknown batch",
+    meaning:
+      "The Demand has no batch with this id. A batch is forgotten an hour after its parent has " +
+      "saved its counts, or after 7 idle days.",
+    remedy: "Name the Demand of the batch's items, and not that of its parent.",
+  },
   REQUEST_TIMEOUT: {
     title: "Request timeout",
     meaning: "The request took more than 30 s to arrive, or its headers more than 10 s.",

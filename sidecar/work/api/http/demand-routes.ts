@@ -8,7 +8,7 @@ import { cursorAfter, listedBytes } from "../../service/item-pages.ts";
 import { encodeItemJson } from "./item-json.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { paginate, type PageQuery } from "../../../http/bodies/page.ts";
-import type { ItemState, ItemsPage, QueueScope } from "../../service/work-service.ts";
+import type { ItemsPage, QueueScope } from "../../service/work-service.ts";
 import { jsonMediaType } from "../../../http/bodies/media-type.ts";
 import { sendWithinBudget } from "../../../http/server/program-budget.ts";
 import { sendProblem } from "../../../http/problems/problem.ts";
@@ -18,7 +18,8 @@ import {
   problemResponses,
 } from "../../../http/bodies/response-schemas.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
-import { itemSchema, itemStateSchema, coveredPodSchema } from "./item-schemas.ts";
+import { itemSchema, coveredPodSchema } from "./item-schemas.ts";
+import { filterFields, type FilterInput, parseFilter } from "./item-filter.ts";
 
 const tag = { tags: ["Work, producer side"] } as const;
 const number = { type: "number" } as const;
@@ -247,7 +248,7 @@ function getDemandRoute(app: FastifyInstance, context: WorkContext): void {
 
 interface ItemsRoute {
   Params: { demand: string };
-  Querystring: PageQuery & { readonly state?: ItemState };
+  Querystring: PageQuery & FilterInput;
 }
 
 function itemsRoute(app: FastifyInstance, context: WorkContext): void {
@@ -257,13 +258,13 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
     schema: {
       ...tag,
       operationId: "listItems",
-      summary: "Lists the items of a Demand. With `state`, only those in this state.",
+      summary: "Lists the items of a Demand that match a filter.",
       description:
         "Items that were added at the same pod are listed together, the oldest first. Ended items " +
         "are listed while their outcome is kept. A page may have fewer than `limit` if results " +
         "are large. With `Memory` and `Disk`, the list covers only the queue of this pod.",
       params: demandParams,
-      querystring: closedObject({ ...pageQuerySchema.properties, state: itemStateSchema }),
+      querystring: closedObject({ ...pageQuerySchema.properties, ...filterFields }),
       response: {
         200: jsonResponse("One page of the list.", {
           type: "object",
@@ -278,10 +279,12 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
       },
     },
     handler: async (request, reply) => {
-      const { limit = apiLimits.defaultPageItems, cursor, state } = request.query;
+      const { limit = apiLimits.defaultPageItems, cursor } = request.query;
+      const filter = parseFilter(request.query);
+      if (!filter.ok) return sendProblem(reply, filter.refusal);
       const found = await context.node.work.items(request.params.demand, {
         limit,
-        filter: { state },
+        filter: filter.value,
         cursor,
       });
       if (!found.ok) return sendProblem(reply, found.refusal);

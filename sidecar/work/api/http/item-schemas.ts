@@ -64,6 +64,12 @@ export const itemStateSchema = {
   description: `The state of an item: ${itemStates.join(", ")}.`,
 } as const;
 
+export const countsSchema = {
+  type: "object",
+  required: itemStates,
+  properties: Object.fromEntries(itemStates.map((state) => [state, count])),
+} as const;
+
 const progressSchema = {
   type: "object",
   description: "The latest `progress` that the worker sent with a heartbeat.",

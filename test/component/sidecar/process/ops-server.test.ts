@@ -113,10 +113,11 @@ describe("the ops listener", () => {
       lastDead: { ticket, code: "BAD", ageSeconds },
       progress: { ticket, text: "half", runningSeconds: 1, ageSeconds },
       schedules: [{ ...schedule, ticket }],
+      stalledBatches: [{ id: `1.${ticket}.0.send`, open: 1, idleSeconds: 600 }],
     }));
     vi.spyOn(node.work, "demands").mockReturnValue(reports);
     await server.listen({ host: "127.0.0.1", port: 0 });
-    expect((await call("/v1/demands", withToken)).body.match(/s3cret/g)).toHaveLength(3);
+    expect((await call("/v1/demands", withToken)).body.match(/s3cret/g)).toHaveLength(4);
     const { body } = await call("/v1/demands");
     expect([body.includes("BAD"), body.includes(ticket)]).toEqual([true, false]);
   });
@@ -162,14 +163,16 @@ describe("the ops listener", () => {
     expect(wrong.json()).toMatchObject({ code: "INVALID_PAYLOAD" });
   });
 
-  test("redrives dead items", async () => {
-    const { node, call } = opsServer();
-    const deadItems = vi.spyOn(node.work, "deadItems");
-    const answer = await call("/v1/demands/pictures/redrive", {}, "POST", { limit: 5 });
-    expect([answer.statusCode, answer.json()]).toEqual([200, { redriven: 0, left: 0 }]);
-    expect(node.deadQueries).toEqual([{ action: "redrive", limit: 5 }]);
-    // The command calls every pod, and would count each item many times.
-    expect(deadItems.mock.lastCall?.at(-1)).toBe("pod");
+  test("administers a Demand only with a token", async () => {
+    const { node, call, withToken } = opsServer();
+    const routes = opsRoutes.filter(({ path }) => /^\/v1\/demands\/.*\/(?!items)/.test(path));
+    expect(routes).toHaveLength(8);
+    for (const { method, path } of routes) {
+      const url = path.replace("{demand}", "pictures").replace("{id}", "1.t1.0.a");
+      expect((await call(url, {}, method)).statusCode).toBe(401);
+    }
+    await call("/v1/demands/pictures/pause", withToken, "POST");
+    expect(node.isPaused).toBe(true);
   });
 
   test("lists demands and capabilities", async () => {
@@ -195,7 +198,7 @@ describe("the ops listener", () => {
     expect((await call("/v1/drain", {}, "POST")).statusCode).toBe(200);
   });
 
-  test("has these routes and no others: nothing that cancels, pulls or settles", async () => {
+  test("has these routes and no others: nothing that pulls or settles", async () => {
     const { app } = opsServer();
     await app.ready();
     const methods = app.printRoutes({ commonPrefix: false }).match(/\([A-Z, ]+\)/g);

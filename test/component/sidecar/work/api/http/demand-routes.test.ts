@@ -181,7 +181,7 @@ describe("items of a demand", () => {
       .mockReturnValue({ ok: true, value });
     const { items: shown, next } = await listed(fixture, "");
     decoded.mockRestore();
-    expect([shown.length, next]).toEqual([2, "t2"]);
+    expect([shown.length, next]).toEqual([2, "2"]);
   });
 
   test.each([

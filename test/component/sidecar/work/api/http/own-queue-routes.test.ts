@@ -1,6 +1,7 @@
 /** The command line's readers against the operations listener of real nodes, in fake time. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import {
+  bulkItems,
   changeItems,
   fetchActivity,
   fetchErrorMessages,
@@ -11,7 +12,6 @@ import {
   liftHolds,
   type OpsRequest,
   type QueueItemsQuery,
-  redriveItems,
 } from "../../../../../../cli/inspect/index.ts";
 import { fetchDemands } from "../../../../../../cli/inspect/sidecar-report.ts";
 import { createMetrics, realTimers, silentLogger } from "../../../../../../runtime/index.ts";
@@ -136,11 +136,11 @@ describe("without a token", () => {
     const retries = [{ code: "BAD", count: 1 }];
     expect(activity.queues).toMatchObject([{ retries, steps: [{ delayed: 1 }] }]);
     expect(JSON.stringify([activity, await fetchDemands(ops)])).not.toContain(error.message);
-    const all = { demand: "echo", code: "BAD", olderThan: undefined, limit: Infinity };
-    await expect(redriveItems([ops], { ...all, state: "delayed" })).rejects.toThrow("token");
+    const filter = { state: "delayed", code: "BAD" } as const;
+    const retry = { demand: "echo", action: "redrive", filter } as const;
+    await expect(bulkItems([ops], retry)).rejects.toThrow("token");
     const trusted = endpointOf(cluster, web);
-    const { body } = await redriveItems([trusted], { ...all, state: "delayed" });
-    expect(body).toEqual({ redriven: 1, left: 0, problems: [] });
+    expect(await bulkItems([trusted], retry)).toMatchObject({ items: 1, problems: [] });
     await settle({ ...failure, holdKeyMs: 600_000 });
     await expect(liftHolds([ops], { demand: "echo" })).rejects.toThrow("token");
     expect(await liftHolds([trusted], { demand: "echo" })).toEqual({ lifted: 1, problems: [] });

@@ -1,0 +1,319 @@
+/** The commands `cancel`, `redrive`, `discard`, `pause`, `resume` and `lift-holds`. */
+import { type Command, Option } from "commander";
+import { changeTickets } from "../console/item-changes.ts";
+import { demandOfTicket } from "../console/item-views.ts";
+import { findQueues, queryQueues } from "../console/query-queues.ts";
+import { type ConsoleSource, openSource } from "../console/source.ts";
+import { type ExitCode, formatFailure, parseCount, reportingErrors } from "../exit-code.ts";
+import type { HostEnvironment } from "../host-environment.ts";
+import {
+  type BulkFilter,
+  bulkItems,
+  type BulkOutcome,
+  fetchPayloads,
+  InspectError,
+  liftHolds,
+  parseCheckpoint,
+  setPaused,
+} from "../inspect/index.ts";
+import { addTargetOptions, takeTarget, type Target, withEndpoints } from "../target.ts";
+import type { CommandContext } from "./command-context.ts";
+import { formatJson, type JsonFlag, printResult } from "./command-output.ts";
+
+const changes = {
+  cancel: {
+    description: "Cancel the open items that match, or one item.",
+    states: ["ready", "delayed", "leased"],
+    stateHelp: "only items in this state",
+    done: "cancelled",
+  },
+  redrive: {
+    description: "Try dead items again, or run those now that wait for a retry.",
+    states: ["dead", "delayed"],
+    stateHelp: "delayed: the items that wait for a retry (default: dead)",
+    done: "redriven",
+  },
+  discard: {
+    description: "Delete the dead items that match, or one dead item.",
+    states: ["dead"],
+    stateHelp: "only items in this state",
+    done: "discarded",
+  },
+} as const;
+
+type Action = keyof typeof changes;
+
+interface ChangeFlags extends JsonFlag, BulkFilter {
+  readonly all?: true;
+  readonly limit?: number;
+  readonly dryRun?: true;
+  readonly restart?: true;
+  readonly withBatches?: true;
+}
+
+interface Change {
+  readonly action: Action;
+  readonly flags: ChangeFlags;
+  readonly target: Target;
+  readonly host: HostEnvironment;
+}
+
+interface Output {
+  /** What `--json` prints. */
+  readonly body: object;
+  readonly lines: readonly string[];
+  readonly good: boolean;
+}
+
+const maxLimit = 1_000_000_000;
+
+export function adminCommands(program: Command, context: CommandContext): void {
+  for (const action of ["cancel", "redrive", "discard"] as const) {
+    changeCommand(program, context, action);
+  }
+  pauseCommand(program, context, "pause");
+  pauseCommand(program, context, "resume");
+  liftHoldsCommand(program, context);
+}
+
+/** Adds the options of `BulkFilter`, except `--state`, whose choices depend on the command. */
+export function addFilterOptions(command: Command): Command {
+  return command
+    .option("--kind <kind>", 'only items of this kind. "" means those without one')
+    .option("--batch <id>", "only the items of this batch")
+    .option("--fairness-key <key>", 'only items with this fairness key. "" means those without one')
+    .option("--code <code>", "only items whose last error has this code")
+    .option("--older-than <duration>", "only items at least this old, such as 1h");
+}
+
+function changeCommand(program: Command, { host, onDone }: CommandContext, action: Action): void {
+  const { description, states, stateHelp } = changes[action];
+  const command = program
+    .command(action)
+    .description(description)
+    .usage("[options] FOLDER DEMAND|TICKET | -n NAMESPACE DEMAND|TICKET")
+    .argument("[words...]", "the folder, and the name of the Demand or the ticket of one item")
+    .addOption(new Option("--state <state>", stateHelp).choices(states));
+  addFilterOptions(command)
+    .option("--all", "needed if no option chooses items")
+    .option("--limit <count>", "most items to change, the oldest of each pod first", (text) =>
+      parseCount(text, maxLimit),
+    )
+    .option("--dry-run", "only count the items that match");
+  if (action === "redrive") {
+    command.option("--restart", "start dead items from their beginning, without their saved steps");
+  } else if (action === "cancel") {
+    command.option("--with-batches", "with a ticket: also cancel the batches that it has added");
+  }
+  command.option("--json", "print the counts as one JSON object");
+  addTargetOptions(command).action(async (given: string[], flags: ChangeFlags) => {
+    const { target, args } = takeTarget(command, given, ["DEMAND"]);
+    const [name = ""] = args;
+    const isTicket = demandOfTicket(name) !== undefined;
+    const problem = flagProblem(action, flags, isTicket);
+    if (problem !== undefined) command.error(`error: ${problem}`);
+    const change = { action, flags, target, host };
+    onDone(await run(flags, () => (isTicket ? changeTicket : changeMatching)(change, name)));
+  });
+}
+
+function filterOf({ state, kind, batch, fairnessKey, code, olderThan }: BulkFilter): BulkFilter {
+  return { state, kind, batch, fairnessKey, code, olderThan };
+}
+
+function flagProblem(action: Action, flags: ChangeFlags, isTicket: boolean): string | undefined {
+  const hasFilter = Object.values(filterOf(flags)).some((it) => it !== undefined);
+  if (isTicket) {
+    if (!hasFilter && (flags.all ?? flags.limit ?? flags.dryRun) === undefined) return undefined;
+    return "a ticket names one item. Leave out the options that choose or count items";
+  }
+  if (flags.withBatches) return "--with-batches needs the ticket of a parent";
+  if (hasFilter || flags.all || flags.dryRun) return undefined;
+  return `no option chooses items. Say which to ${action}, for example with --kind, or add --all`;
+}
+
+async function changeMatching(change: Change, demand: string): Promise<Output> {
+  const { action, flags } = change;
+  const { all, limit, restart, dryRun } = flags;
+  const { done, states } = changes[action];
+  const request = { demand, filter: filterOf(flags), all, limit, restart };
+  if (dryRun) {
+    const { counts, problems } = await bulk(change, { ...request, action: "count" }, "looked at");
+    const covered = flags.state ? [flags.state] : action === "cancel" ? states : ["dead"];
+    const matching = covered.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
+    const lines = [`found ${itemsText(matching)} of ${demand}, and changed nothing`, ...problems];
+    return { body: { matching, problems }, lines, good: problems.length === 0 };
+  }
+  const { items, skipped, isFull, problems } = await bulk(change, { ...request, action }, done);
+  const lines = [
+    `${done} ${itemsText(items)} of ${demand}`,
+    ...(skipped > 0 ? [`${skipped} skipped, because their unique keys have newer requests.`] : []),
+    ...(isFull ? ["The queue is full. Run the command again when it has room."] : []),
+    ...problems,
+  ];
+  const body = { changed: items, ...(action === "redrive" && { skipped, isFull }), problems };
+  return { body, lines, good: problems.length === 0 && !isFull };
+}
+
+/** Shows the progress on a terminal, in one line that it erases at the end. */
+async function bulk(
+  { target, host }: Change,
+  request: Parameters<typeof bulkItems>[1],
+  done: string,
+): Promise<BulkOutcome> {
+  const show = (text: string) => host.isTerminal && process.stdout.write(`\r\u001b[K${text}`);
+  try {
+    return await withEndpoints({ target, demand: request.demand }, host, (endpoints) =>
+      bulkItems(endpoints, request, (items) => show(`${done} ${itemsText(items)} so far`)),
+    );
+  } finally {
+    show("");
+  }
+}
+
+async function changeTicket(change: Change, ticket: string): Promise<Output> {
+  const { action, flags, target, host } = change;
+  const source = await openSource(target, host);
+  try {
+    // The checkpoint ends with the item, so it is read first.
+    const batches = action === "cancel" ? await openBatches(source, ticket, flags) : [];
+    const request = { action: flags.restart ? "restart" : action, tickets: [ticket] } as const;
+    const { changed, problems } = await changeTickets(source, request);
+    const lines = [`${changes[action].done} ${changed} of 1 item`, ...problems];
+    const outputs: Output[] = [];
+    // The parent goes first. Otherwise it would see its batches end, and go on.
+    for (const batch of batches) outputs.push(await cancelBatch(change, batch));
+    return {
+      body: { changed, problems, ...(batches[0] && { batches: outputs.map((it) => it.body) }) },
+      lines: [...lines, ...outputs.flatMap((it) => it.lines)],
+      good: changed === 1 && outputs.every((it) => it.good),
+    };
+  } finally {
+    await source.close();
+  }
+}
+
+interface BatchName {
+  readonly demand: string;
+  readonly id: string;
+}
+
+/** The batches whose end the item has not seen. */
+async function openBatches(
+  source: ConsoleSource,
+  ticket: string,
+  { withBatches }: ChangeFlags,
+): Promise<BatchName[]> {
+  const queues = await findQueues(source, demandOfTicket(ticket));
+  const { responses, silent } = await queryQueues(queues, (it) =>
+    fetchPayloads(it, ticket, "checkpoint"),
+  );
+  if (responses.length === 0 && withBatches) {
+    const reasons = silent.map(({ pod, reason }) => `${pod}: ${reason}`).join("; ");
+    const text = `the batches of the item could not be read (${reasons})`;
+    throw new InspectError("UNKNOWN_ITEM", text, "Nothing was cancelled.");
+  }
+  const { steps = [] } = parseCheckpoint(Buffer.from(responses[0]?.checkpoint ?? "", "base64"));
+  return steps.flatMap((it) =>
+    it.type === "batch" && it.result === undefined ? { demand: it.demand, id: it.id } : [],
+  );
+}
+
+/** Cancels a batch if the flags ask for it. Otherwise, or if that fails, it names the command. */
+async function cancelBatch(change: Change, { demand, id }: BatchName): Promise<Output> {
+  const { flags, target } = change;
+  const command = `spillway cancel ${argumentOf(target)} ${demand} --batch ${quoted(id)}`;
+  const offer = `Its batch in ${demand} goes on. ${command} cancels it`;
+  if (!flags.withBatches) return { body: { demand, id }, lines: [offer], good: true };
+  const { items, problems } = await bulk(
+    change,
+    { demand, action: "cancel", filter: { batch: id } },
+    "cancelled",
+  ).catch((error: unknown) => ({ items: 0, problems: [formatFailure(error)] }));
+  const good = problems.length === 0;
+  const title = `cancelled ${itemsText(items)} of its batch in ${demand}`;
+  const lines = good ? [title] : [title, ...problems, offer];
+  return { body: { demand, id, changed: items, problems }, lines, good };
+}
+
+function argumentOf(target: Target): string {
+  if (target.kind === "cluster") return `-n ${target.namespace}`;
+  return quoted(target.kind === "node" ? target.file : target.folder);
+}
+
+/** Quotes a word for a shell, if it needs that. A program chooses the name of its batch. */
+function quoted(word: string): string {
+  return /^[-\w./]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+const pauses = {
+  pause: {
+    description: "Stop giving the items of a Demand to workers. Adds and running items go on.",
+    done: "paused",
+    unchanged: "was already paused",
+  },
+  resume: {
+    description: "End the pause of a command or a call. It cannot lift spec.paused.",
+    done: "resumed",
+    unchanged: "was not paused",
+  },
+} as const;
+
+function pauseCommand(program: Command, context: CommandContext, name: keyof typeof pauses): void {
+  const { description, done, unchanged } = pauses[name];
+  const command = demandCommand(program, name, description);
+  onDemand(command, context, async (endpoints, demand) => {
+    const body = await setPaused(endpoints, { demand, isPaused: name === "pause" });
+    const good = body.problems.length === 0;
+    const title = body.hasChanged ? `${done} ${demand}` : `${demand} ${unchanged}`;
+    return { body, lines: [good ? title : `${title}, except at:`, ...body.problems], good };
+  });
+}
+
+function liftHoldsCommand(program: Command, context: CommandContext): void {
+  const description = "End the holds that workers have put on the fairness keys of a Demand.";
+  const command = demandCommand(program, "lift-holds", description).option(
+    "--key <key>",
+    'only this fairness key. "" means the items without one',
+  );
+  onDemand(command, context, async (endpoints, demand) => {
+    const { key: fairnessKey } = command.opts<{ key?: string }>();
+    const body = await liftHolds(endpoints, { demand, fairnessKey });
+    const title = `lifted ${body.lifted} ${body.lifted === 1 ? "hold" : "holds"} of ${demand}`;
+    return { body, lines: [title, ...body.problems], good: body.problems.length === 0 };
+  });
+}
+
+function demandCommand(program: Command, name: string, description: string): Command {
+  return program
+    .command(name)
+    .description(description)
+    .usage("[options] FOLDER DEMAND | -n NAMESPACE DEMAND")
+    .argument("[words...]", "the folder, and the name of the Demand");
+}
+
+/** Adds the last options of a `demandCommand`, and its action. */
+function onDemand(
+  command: Command,
+  { host, onDone }: CommandContext,
+  act: (endpoints: Parameters<typeof setPaused>[0], demand: string) => Promise<Output>,
+): void {
+  command.option("--json", "print the result as one JSON object");
+  addTargetOptions(command).action(async (given: string[], flags: JsonFlag) => {
+    const { target, args } = takeTarget(command, given, ["DEMAND"]);
+    const [demand = ""] = args;
+    const call = () => withEndpoints({ target, demand }, host, (it) => act(it, demand));
+    onDone(await run(flags, call));
+  });
+}
+
+function run({ json }: JsonFlag, act: () => Promise<Output>): Promise<ExitCode> {
+  return reportingErrors(async () => {
+    const { body, lines, good } = await act();
+    return printResult(json ? formatJson(body) : `${lines.join("\n")}\n`, good);
+  });
+}
+
+function itemsText(count: number): string {
+  return `${count.toLocaleString("en")} ${count === 1 ? "item" : "items"}`;
+}

@@ -1,0 +1,16 @@
+/** Prints the result of a command on standard output. */
+import { type ExitCode, exitCode } from "../exit-code.ts";
+import { printable } from "../printable.ts";
+
+export interface JsonFlag {
+  readonly json?: true;
+}
+
+export function printResult(text: string, good: boolean): ExitCode {
+  process.stdout.write(printable(text));
+  return good ? exitCode.done : exitCode.bad;
+}
+
+export function formatJson(value: unknown): string {
+  return `${JSON.stringify(value, undefined, 2)}\n`;
+}

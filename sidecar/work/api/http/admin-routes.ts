@@ -1,0 +1,344 @@
+/**
+ * The routes that administer a Demand. They count and change its items by a filter, pause it, lift
+ * its holds and show its batches. Any pod of a replicated queue passes them on to the primary.
+ */
+import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import { maxKeyLength } from "../../../../runtime/pure/item-key.ts";
+import {
+  jsonResponse,
+  problemResponses,
+  responseObject,
+} from "../../../http/bodies/response-schemas.ts";
+import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
+import { apiLimits } from "../../../http/limits.ts";
+import { sendProblem } from "../../../http/problems/problem.ts";
+import { untilClientGone } from "../../../http/server/client-gone.ts";
+import { afterOtherRequests } from "../../../http/server/request-batching.ts";
+import { refusal, type Result } from "../../../refusals/refusal.ts";
+import { itemStates } from "../../core/item.ts";
+import { noItems, totalOf } from "../../items/kinds.ts";
+import { maxFilterTickets } from "../../queue/item-validation.ts";
+import type { Bulk, BulkResult, WorkService } from "../../service/work-service.ts";
+import { parseWait } from "./add-options.ts";
+import { batchIdSchema, filterFields, type FilterInput, parseFilter } from "./item-filter.ts";
+import { countsSchema, coveredPodSchema, ticketSchema } from "./item-schemas.ts";
+import type { WorkContext } from "./work-context.ts";
+
+const tag = { tags: ["Work, administration"] } as const;
+const count = { type: "integer", minimum: 0 } as const;
+const demandParams = closedObject({ demand: nameSchema }, ["demand"]);
+const onePodNote = "With `Memory` and `Disk`, the call covers only the queue of this pod.";
+
+type DemandRoute = { Params: { demand: string } };
+
+interface BulkInput extends FilterInput, Omit<Bulk, "action" | "filter"> {
+  readonly wait?: string;
+}
+
+const sliceFields = {
+  wait: {
+    type: "string",
+    maxLength: 64,
+    description:
+      "The call returns after about this time, such as 1s, with `next` if it has not finished. " +
+      "Default: it runs to its end, or until you disconnect.",
+  },
+  cursor: { ...pageQuerySchema.properties.cursor, description: "`next` from the call before." },
+} as const;
+
+const sliceResponse = {
+  next: { type: "string", description: "Only with `wait`: repeat the call with this `cursor`." },
+  pod: coveredPodSchema,
+} as const;
+
+const changeFields = {
+  ...filterFields,
+  tickets: {
+    type: "array",
+    minItems: 1,
+    maxItems: maxFilterTickets,
+    items: ticketSchema,
+    description: "Only these items.",
+  },
+  all: { type: "boolean", description: "Confirms an empty filter, which is refused otherwise." },
+  limit: { ...count, description: "The most items that this call changes. Default: no limit." },
+  ...sliceFields,
+} as const;
+
+const restart = {
+  type: "boolean",
+  description: "Dead items start from their beginning, without their checkpoints.",
+} as const;
+
+const redriveResponse = {
+  skipped: {
+    ...count,
+    description: "Items that stay dead, because their unique key has a newer request.",
+  },
+  isFull: {
+    type: "boolean",
+    description: "Items stay dead for lack of room in the queue. Repeat the call later.",
+  },
+} as const;
+
+const changes = {
+  cancel: {
+    summary: "Cancels the open items that match a filter.",
+    description:
+      "Workers that have one are told to stop. With only `batch` and no `limit`, it first seals " +
+      "that batch, so that its parent adds no more.",
+  },
+  redrive: {
+    summary: "Tries the dead items again that match a filter.",
+    description:
+      "With the state `delayed`, it runs the items now that wait for a retry. A producer's " +
+      "delay and a sleep are not cut.",
+  },
+  discard: {
+    summary: "Deletes the dead items that match a filter.",
+    description:
+      "Their requests and outcomes are deleted too. Their tickets then answer `OUTCOME_DROPPED`.",
+  },
+} as const;
+
+/** Runs slices until none follows, the limit is reached, the wait is over or the client has gone. */
+async function runBulk(
+  work: WorkService,
+  reply: FastifyReply,
+  { demand, action }: { readonly demand: string; readonly action: Bulk["action"] },
+  input: BulkInput,
+): Promise<Result<BulkResult>> {
+  const [filter, wait] = [parseFilter(input), parseWait(input.wait, "wait")];
+  if (!filter.ok) return filter;
+  if (!wait.ok) return wait;
+  const { signal } = untilClientGone(reply);
+  const untilMs = work.clocks().nowMs + (wait.value ?? Infinity);
+  const sum = { counts: noItems(), skipped: 0, isFull: false };
+  let { cursor, limit } = input;
+  for (;;) {
+    const { all, restart } = input;
+    const bulk = { action, filter: filter.value, all, restart, limit, cursor };
+    const slice = await work.bulk(demand, bulk, "demand");
+    if (!slice.ok) {
+      const changed = action === "count" ? 0 : totalOf(sum.counts);
+      const detail = `${slice.refusal.detail} Items that the call had changed: ${changed}.`;
+      return changed === 0 ? slice : { ok: false, refusal: { ...slice.refusal, detail } };
+    }
+    const { counts, skipped, isFull, next, pod } = slice.value;
+    for (const state of itemStates) sum.counts[state] += counts[state];
+    sum.skipped += skipped;
+    sum.isFull ||= isFull;
+    if (limit !== undefined) limit -= totalOf(counts);
+    cursor = limit === 0 ? undefined : next;
+    if (cursor !== undefined) await afterOtherRequests();
+    if (cursor === undefined || signal.aborted || work.clocks().nowMs >= untilMs) {
+      return { ok: true, value: { ...sum, next: cursor, pod } };
+    }
+  }
+}
+
+/** The schema would turn `null` into the empty text, which selects items without a kind or key. */
+async function refuseNulls({ body }: FastifyRequest, reply: FastifyReply) {
+  const [fieldPath] = Object.entries(body ?? {}).find(([, value]) => value === null) ?? [];
+  if (fieldPath === undefined || !Object.hasOwn(changeFields, fieldPath)) return undefined;
+  const detail = `${fieldPath} is null. Give it a value, or leave it out.`;
+  return sendProblem(reply, { code: "INVALID_ARGUMENT", detail, fieldPath });
+}
+
+function changeRoute(app: FastifyInstance, { node }: WorkContext, action: keyof typeof changes) {
+  const isRedrive = action === "redrive";
+  app.route<DemandRoute & { Body: BulkInput }>({
+    method: "POST",
+    url: `/v1/demands/:demand/${action}`,
+    bodyLimit: maxFilterTickets * apiLimits.tokenLength + apiLimits.smallBodyBytes,
+    schema: {
+      ...tag,
+      operationId: `${action}Items`,
+      summary: changes[action].summary,
+      description:
+        `${changes[action].description} It covers the items that existed when it began, the ` +
+        `oldest first, and the queue goes on meanwhile. ${onePodNote}`,
+      params: demandParams,
+      body: closedObject({ ...changeFields, ...(isRedrive && { restart }) }),
+      response: {
+        200: jsonResponse(
+          isRedrive
+            ? "`changed` counts the items. Those in `skipped` have a newer request of their " +
+                "unique key. With `isFull`, items stay dead for lack of room."
+            : "`changed` counts the items.",
+          {
+            type: "object",
+            required: ["changed"],
+            properties: { changed: count, ...(isRedrive && redriveResponse), ...sliceResponse },
+          },
+        ),
+        ...problemResponses(
+          "UNKNOWN_DEMAND",
+          "UNKNOWN_TICKET",
+          "QUEUE_AWAY",
+          ...(isRedrive ? (["DRAINING"] as const) : []),
+        ),
+      },
+    },
+    preValidation: refuseNulls,
+    handler: async ({ params: { demand }, body }, reply) => {
+      const result = await runBulk(node.work, reply, { demand, action }, body);
+      if (!result.ok) return sendProblem(reply, result.refusal);
+      const { counts, skipped, isFull, next, pod } = result.value;
+      const changed = totalOf(counts);
+      return reply.send({ changed, ...(isRedrive && { skipped, isFull }), next, pod });
+    },
+  });
+}
+
+function countsRoute(app: FastifyInstance, { node }: WorkContext): void {
+  app.route<DemandRoute & { Querystring: BulkInput }>({
+    method: "GET",
+    url: "/v1/demands/:demand/counts",
+    schema: {
+      ...tag,
+      operationId: "countItems",
+      summary: "Counts the items that match a filter, by state.",
+      description: `Ended items count while their outcome is retained. ${onePodNote}`,
+      params: demandParams,
+      querystring: closedObject({ ...filterFields, ...sliceFields }),
+      response: {
+        200: jsonResponse("`counts` has a number for each state.", {
+          type: "object",
+          required: ["counts"],
+          properties: { counts: countsSchema, ...sliceResponse },
+        }),
+        ...problemResponses("UNKNOWN_DEMAND", "QUEUE_AWAY"),
+      },
+    },
+    handler: async ({ params: { demand }, query }, reply) => {
+      const result = await runBulk(node.work, reply, { demand, action: "count" }, query);
+      if (!result.ok) return sendProblem(reply, result.refusal);
+      const { counts, next, pod } = result.value;
+      return reply.send({ counts, next, pod });
+    },
+  });
+}
+
+const pauses = {
+  pause: {
+    summary: "Stops the queue from granting items. Adds and running items go on.",
+    description: "The pause survives a failover.",
+  },
+  resume: {
+    summary: "Ends the pause of a call.",
+    description: "It is refused while the manifest has `spec.paused`.",
+  },
+} as const;
+
+function pauseRoute(app: FastifyInstance, { node }: WorkContext, action: keyof typeof pauses) {
+  app.route<DemandRoute>({
+    method: "POST",
+    url: `/v1/demands/:demand/${action}`,
+    schema: {
+      ...tag,
+      operationId: `${action}Demand`,
+      summary: pauses[action].summary,
+      description: `${pauses[action].description} ${onePodNote}`,
+      params: demandParams,
+      // A caller that sends a filter must not pause everything.
+      body: closedObject({}),
+      response: {
+        200: jsonResponse("`hasChanged` is false if that was already so.", {
+          type: "object",
+          required: ["hasChanged"],
+          properties: { hasChanged: { type: "boolean" }, pod: coveredPodSchema },
+        }),
+        ...problemResponses("UNKNOWN_DEMAND", "QUEUE_AWAY"),
+      },
+    },
+    handler: async ({ params }, reply) => {
+      const result = await node.work.setPaused(params.demand, action === "pause", "demand");
+      return result.ok ? reply.send(result.value) : sendProblem(reply, result.refusal);
+    },
+  });
+}
+
+const batchSchema = responseObject({
+  id: { type: "string" },
+  pages: count,
+  added: { ...count, description: "Each of these items is in one of the next five counts." },
+  open: count,
+  done: count,
+  dead: { ...count, description: "They are dead, or were discarded." },
+  cancelled: count,
+  expired: count,
+  isSealed: { type: "boolean", description: "No page follows." },
+  wasCancelled: { type: "boolean", description: "It was cancelled as a whole." },
+});
+
+const unknownBatch = refusal(
+  "UNKNOWN_BATCH",
+  "The Demand has no batch with this id. It has not begun, or has ended and was forgotten.",
+);
+
+function getBatchRoute(app: FastifyInstance, { node }: WorkContext): void {
+  app.route<{ Params: { demand: string; id: string } }>({
+    method: "GET",
+    url: "/v1/demands/:demand/batches/:id",
+    schema: {
+      ...tag,
+      operationId: "getBatch",
+      summary: "Shows the counts of a batch, which a parent has added to this Demand.",
+      description: "It has ended when it `isSealed` and no item is `open`. Percent-encode the id.",
+      params: closedObject({ demand: nameSchema, id: batchIdSchema }, ["demand", "id"]),
+      response: {
+        200: jsonResponse("The batch.", batchSchema),
+        ...problemResponses("UNKNOWN_DEMAND", "UNKNOWN_BATCH", "QUEUE_AWAY"),
+      },
+    },
+    handler: async ({ params: { demand, id } }, reply) => {
+      const call = { $typeName: "spillway.app.v1.BatchCall", id, isSaved: false } as const;
+      const found = await node.work.batch(demand, call);
+      if (!found.ok) return sendProblem(reply, found.refusal);
+      if (!found.value.isKnown) return sendProblem(reply, unknownBatch.refusal);
+      // The cursor is as secret as a payload.
+      const { pages, added, open, done, dead, cancelled, expired } = found.value;
+      const { isSealed, wasCancelled } = found.value;
+      const counts = { pages, added, open, done, dead, cancelled, expired };
+      return reply.send({ id, ...counts, isSealed, wasCancelled });
+    },
+  });
+}
+
+function liftHoldsRoute(app: FastifyInstance, { node }: WorkContext): void {
+  const description = "Only this key. The empty string means the items without one. Default: all.";
+  app.route<DemandRoute & { Body: { readonly fairnessKey?: string } }>({
+    method: "POST",
+    url: "/v1/demands/:demand/lift-holds",
+    schema: {
+      ...tag,
+      operationId: "liftHolds",
+      summary: "Ends the holds that workers have put on fairness keys with `holdKey`.",
+      description: onePodNote,
+      params: demandParams,
+      body: closedObject({ fairnessKey: { type: "string", maxLength: maxKeyLength, description } }),
+      response: {
+        200: jsonResponse("How many keys were held.", {
+          type: "object",
+          required: ["lifted"],
+          properties: { lifted: count, pod: coveredPodSchema },
+        }),
+        ...problemResponses("UNKNOWN_DEMAND", "QUEUE_AWAY"),
+      },
+    },
+    handler: async ({ params, body }, reply) => {
+      const result = await node.work.liftHolds(params.demand, body.fairnessKey, "demand");
+      return result.ok ? reply.send(result.value) : sendProblem(reply, result.refusal);
+    },
+  });
+}
+
+/** On the operations listener, register them only where a token is required. */
+export function adminRoutes(app: FastifyInstance, context: WorkContext): void {
+  countsRoute(app, context);
+  for (const action of ["cancel", "redrive", "discard"] as const) changeRoute(app, context, action);
+  for (const action of ["pause", "resume"] as const) pauseRoute(app, context, action);
+  getBatchRoute(app, context);
+  liftHoldsRoute(app, context);
+}

@@ -1,0 +1,46 @@
+/** The filter by which routes list, count and change items, as a query or in a body. */
+import { maxKeyLength } from "../../../../runtime/pure/item-key.ts";
+import { parseDurationField } from "../../../http/bodies/duration-field.ts";
+import type { Result } from "../../../refusals/refusal.ts";
+import { batchLimits } from "../../core/batch-id.ts";
+import type { ItemFilter } from "../../service/work-service.ts";
+import { itemStateSchema } from "./item-schemas.ts";
+
+const text = { type: "string", maxLength: maxKeyLength } as const;
+
+export const batchIdSchema = { ...text, minLength: 1, maxLength: batchLimits.idLength } as const;
+
+/** The queue checks the values further. */
+export const filterFields = {
+  state: { ...itemStateSchema, description: "Only items in this state." },
+  kind: { ...text, description: "Only items of this kind. Empty: those without one." },
+  batch: { ...batchIdSchema, description: "Only the items of the batch with this id." },
+  fairnessKey: { ...text, description: "Only items with this key. Empty: those without one." },
+  code: {
+    ...text,
+    minLength: 1,
+    description:
+      "Only items whose last error has this code, for example `ATTEMPTS_EXHAUSTED`. The code of " +
+      "one of the console's groups by message works too, for example `Error:5f3a09c1`.",
+  },
+  olderThan: {
+    type: "string",
+    maxLength: 64,
+    description:
+      "Only items that ended at least this long ago, for example 1h. An open item counts from " +
+      "its last failure, or else from its add.",
+  },
+} as const;
+
+export interface FilterInput extends Omit<ItemFilter, "olderThanMs"> {
+  readonly olderThan?: string | undefined;
+}
+
+/** Ignores other fields. Refusal: INVALID_ARGUMENT. */
+export function parseFilter(input: FilterInput): Result<ItemFilter> {
+  const { state, kind, batch, fairnessKey, code, tickets } = input;
+  const olderThan = parseDurationField(input.olderThan, "olderThan");
+  if (!olderThan.ok) return olderThan;
+  const olderThanMs = olderThan.value;
+  return { ok: true, value: { state, kind, batch, fairnessKey, code, olderThanMs, tickets } };
+}
