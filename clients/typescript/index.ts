@@ -11,10 +11,12 @@ export { AddManyError } from "./work/add-many.ts";
 export { ItemError, WorkerError } from "./work/item-error.ts";
 export { SdkError } from "./sdk-error.ts";
 export { SessionCacheManager } from "./sessions/session-cache-manager.ts";
-export { RejectError, RetryableError } from "./work/work-error.ts";
+export { InterruptedError, RejectError, RetryableError } from "./work/work-error.ts";
 export type {
+  BatchFunction,
   CapabilityFunction,
   CapabilityOptions,
+  KindFunctions,
   Middleware,
   WorkContext,
   WorkerOptions,
@@ -29,10 +31,36 @@ export type {
 export type { AcceptedAdd, FailedAdd } from "./work/add-many.ts";
 export type { HandlerContext, OutcomeHandler } from "./work/demand.ts";
 export type { ItemHandle, ResultOptions } from "./work/item-handle.ts";
-export type { WorkItemOptions } from "./work/item-options.ts";
+export type {
+  BatchItemOptions,
+  BatchPage,
+  BatchSource,
+  WorkItemOptions,
+} from "./work/item-options.ts";
 export type { SqlClient, TransactionItemOptions } from "./work/sql-add.ts";
 export type { DemandOptions, DemandSettingsOptions } from "./work/demand-options.ts";
-export type { ItemStatus } from "./work/lookups.ts";
+export type {
+  BatchResult,
+  BatchStatus,
+  BulkOptions,
+  BulkResult,
+  ItemCounts,
+  ItemFilter,
+  ItemPage,
+  ItemStatus,
+  ListItemsOptions,
+  RedriveOptions,
+  RedriveResult,
+} from "./work/admin.ts";
+export type { ItemState } from "../../sidecar/work/core/item.ts";
+export type {
+  AnyRequest,
+  KindName,
+  KindOptions,
+  KindRequest,
+  KindResult,
+  Kinds,
+} from "./work/kinds.ts";
 export type { ApplicationError, Outcome, SystemError } from "./work/outcome.ts";
 export type { SessionEntry, SessionVersion } from "./sessions/session-cache-manager.ts";
 export type { SessionEvent, SessionListener, SessionSubject } from "./sessions/session-events.ts";

@@ -2,7 +2,7 @@ import { SdkError } from "./sdk-error.ts";
 
 /** The `typeof` of each option of a call. `unchecked` leaves the value to other code. */
 export type OptionTypes<Options> = Readonly<
-  Record<keyof Options, "string" | "number" | "function" | "unchecked">
+  Record<keyof Options, "string" | "number" | "boolean" | "function" | "unchecked">
 >;
 
 /**
@@ -32,7 +32,10 @@ export function checkOptions(
  * Refuses a value whose call would not run the program's code.
  * @throws {SdkError} `INVALID_OPTION`.
  */
-export function checkFunction(name: string, value: unknown): void {
+export function checkFunction<Expected = (...given: never) => unknown>(
+  name: string,
+  value: unknown,
+): asserts value is Expected {
   const isGenerator = Object.prototype.toString.call(value).endsWith("GeneratorFunction]");
   if (typeof value === "function" && !isGenerator) return;
   const given = isGenerator ? "is a generator" : `has the type ${typeNameOf(value)}`;

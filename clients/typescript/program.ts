@@ -38,6 +38,12 @@ export interface TestMode extends WorkBackend {
   isInPostgres(demand: string): boolean | undefined;
   /** Records an accepted add. */
   observe(add: ObservedAdd, outcome: Promise<Outcome<unknown>>): void;
+  /** The tickets of the items that a batch has gained since the last call, in order. */
+  newChildren(demand: string, batch: string): Promise<string[]>;
+  /** The time of the test's clock. */
+  nowEpochMs(): number;
+  /** Whether the test wants the attempt to end, now that the result of this name is saved. */
+  crashesAfter(name: string): boolean;
   /** Lets workers take items until this outcome has come. */
   awaitOutcome<T>(outcome: Promise<T>): Promise<T>;
   /** Runs what is due within this time. */

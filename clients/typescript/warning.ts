@@ -26,6 +26,8 @@ export type WarningCode =
   | "ATTEMPT_FAILED"
   /** The function of a Capability still holds its slot, although its `signal` has aborted. */
   | "ATTEMPT_STUCK"
+  /** A Capability has no function for the kind of an item, and has given the item back. */
+  | "UNKNOWN_KIND"
   /** The result of an attempt could not be sent, because its lease had ended. */
   | "RESULT_LOST"
   /** There is no space for a session table of the requested size. The existing one is used. */

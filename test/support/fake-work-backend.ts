@@ -2,11 +2,13 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   type Add,
-  type Lookup,
+  type Call,
+  type ItemSchema,
   type OutcomeSchema,
   type ProduceCommand,
   type ProduceEvent,
   ProduceEventSchema,
+  type Save,
   type Settle,
   type WorkCommand,
   type WorkEvent,
@@ -56,7 +58,7 @@ abstract class FakeEndpoint<Command, Event> implements Endpoint<Command, Event> 
 /** The sidecar's end of a Demand. */
 export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEvent> {
   readonly adds: Add[] = [];
-  readonly lookups: Lookup[] = [];
+  readonly calls: Call[] = [];
   readonly watched: string[] = [];
   readonly cancelled: string[] = [];
   window = { windowCommands: 1_000, windowBytes: 1_000_000 };
@@ -90,7 +92,7 @@ export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEven
   protected handleCommand({ kind }: ProduceCommand): void {
     if (kind.case === "open") this.send({ case: "opened", value: this.window });
     if (kind.case === "cancel") this.cancelled.push(kind.value);
-    if (kind.case === "lookup") this.lookups.push(kind.value);
+    if (kind.case === "call") this.calls.push(kind.value);
     if (kind.case === "watch") {
       this.watched.push(kind.value.ticket);
       this.accept(kind.value.number, kind.value.ticket);
@@ -104,6 +106,8 @@ export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEven
 /** The sidecar's end of a Capability. */
 export class FakeCapabilityEndpoint extends FakeEndpoint<WorkCommand, WorkEvent> {
   readonly settled: Settle["kind"][] = [];
+  /** The test responds to them. */
+  readonly saves: Save[] = [];
   /** Of the current stream. */
   credit = 0;
   /** That of the manifest. */
@@ -117,16 +121,21 @@ export class FakeCapabilityEndpoint extends FakeEndpoint<WorkCommand, WorkEvent>
   }
 
   /** Sends an item as soon as there is credit. @returns its delivery. */
-  async deliver(request: Uint8Array): Promise<bigint> {
+  async deliver(
+    request: Uint8Array,
+    fields: Pick<MessageInitShape<typeof ItemSchema>, "checkpoint" | "batch"> = {},
+  ): Promise<bigint> {
     while (this.credit === 0) await new Promise(setImmediate);
     this.credit -= 1;
     const delivery = ++this.#lastDelivery;
-    this.send({ case: "item", value: { delivery, ticket: `t${delivery}`, attempt: 1, request } });
+    const value = { delivery, ticket: `t${delivery}`, attempt: 1, request, ...fields };
+    this.send({ case: "item", value });
     return delivery;
   }
 
   protected handleCommand({ kind }: WorkCommand): void {
     if (kind.case === "credit") this.credit += kind.value;
+    if (kind.case === "save") this.saves.push(kind.value);
     if (kind.case === "settle") this.settled.push(kind.value.kind);
     if (kind.case === "open") {
       this.credit = 0;

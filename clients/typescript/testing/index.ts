@@ -3,10 +3,11 @@ import { thisProgram, Program } from "../program.ts";
 import { checkOptions } from "../option-types.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { Demand } from "../work/demand.ts";
+import type { AnyRequest } from "../work/kinds.ts";
 import { TestRuntime } from "./test-runtime.ts";
-import type { AddedItem, TestOptions } from "./test-values.ts";
+import type { AddedItem, PlannedCrash, TestOptions } from "./test-values.ts";
 
-export type { AddedItem, TestOptions };
+export type { AddedItem, PlannedCrash, TestOptions };
 
 const maxAdvanceMs = 366 * 86_400_000;
 
@@ -55,15 +56,25 @@ export class TestEnvironment {
 
   /**
    * Lists the items that a Demand has accepted from the program since the last `reset`, in order.
-   * Adds that were merged by a key are one item.
+   * Adds that were merged by a key are one item. The items of batches are among them.
    * @param demand the Demand, or its name.
    * @throws {SdkError} `INVALID_OPTION` if the program has no Demand of that name.
    */
   added<Req = unknown, Res = unknown>(
     demand: Demand<Req, Res> | string,
-  ): Promise<AddedItem<Req, Res>[]>;
+  ): Promise<AddedItem<AnyRequest<Req>, Res>[]>;
   added(demand: { readonly name: string } | string): Promise<AddedItem<unknown, unknown>[]> {
     return this.#runtime.itemsOf(demand);
+  }
+
+  /**
+   * Ends the next attempt that saves the result of this step or batch, as if its worker had crashed
+   * just after the save. The attempt fails with the code `CRASHED`, so `advance` runs its retry.
+   */
+  crashAfterStep(name: string): PlannedCrash {
+    const crash = { step: name, hasHappened: false };
+    this.#runtime.node.crashes.push(crash);
+    return crash;
   }
 
   /** Runs the items that are due, and those that they add. It is `advance(0)`. */

@@ -9,8 +9,10 @@ import {
 import { errorMessage } from "../../../runtime/error-message.ts";
 import { ManualClock } from "../../../runtime/manual-clock.ts";
 import type * as Shm from "../../../sidecar/sessions/shm/index.ts";
+import { noBatchesIn } from "../../../sidecar/work/host/demands.ts";
 import { createLoneNode } from "../../../sidecar/work/lone-node.ts";
 import { createWorkService, type Node } from "../../../sidecar/work/node.ts";
+import { cursorAfter } from "../../../sidecar/work/service/item-pages.ts";
 import type { EmbeddedSpecs } from "../embedded-backend/embedded-node.ts";
 import { incompatibleWarning, nodeResourcesOf } from "../embedded-backend/open-node.ts";
 import { SdkError } from "../sdk-error.ts";
@@ -35,12 +37,18 @@ export class TestNode {
   readonly clock = new ManualClock(0);
   readonly timeoutMs: number;
   readonly allowsErrors: boolean;
+  /** The crashes that the test has asked for. */
+  readonly crashes: { readonly step: string; hasHappened: boolean }[] = [];
   /** The context of the produce and work streams' handlers. */
   readonly context;
   readonly #components: TestNodeComponents;
   readonly #node: Node;
   readonly #startEpochMs: number;
   readonly #demands: ReadonlyMap<string, DemandSettings>;
+  /** The Demands whose manifest or test has given each pod a queue of its own. */
+  readonly #perPod = new Set<string>();
+  /** The cursor after the last item that `newChildren` has returned, by batch. */
+  readonly #batchCursors = new Map<string, string>();
   readonly #tiers: ReadonlyMap<string, SessionTierSettings>;
   readonly #memories = new Map<string, ReturnType<typeof Shm.memoryGeneration>>();
   /** The tables of creators, because only those sweep. */
@@ -61,6 +69,10 @@ export class TestNode {
       ...(manifests?.demands ?? []),
       ...resolveEach(demandSettings, demands),
     ]);
+    for (const [name, { queue }] of this.#demands) {
+      const durability = name in demands ? demands[name]?.queue?.durability : queue.durability;
+      if (durability === "memory" || durability === "disk") this.#perPod.add(name);
+    }
     this.#tiers = new Map([
       ...(manifests?.tiers ?? []),
       ...resolveEach(sessionTierSettings, tiers),
@@ -81,7 +93,10 @@ export class TestNode {
       onQueueRan,
       onIncompatible: (it) => warn(incompatibleWarning(it)),
     });
-    this.context = { work: createWorkService(this.#node), timers, names: new Map() };
+    const work = createWorkService(this.#node);
+    const batch: typeof work.batch = async (demand, call) =>
+      this.#perPod.has(demand) ? noBatchesIn(demand) : work.batch(demand, call);
+    this.context = { work: { ...work, batch }, timers, names: new Map() };
   }
 
   nowEpochMs(): number {
@@ -113,6 +128,20 @@ export class TestNode {
   isInPostgres(demand: string): boolean | undefined {
     const queue = this.#demands.get(demand)?.queue;
     return queue && queue.durability === "postgres";
+  }
+
+  /** See `TestMode.newChildren`. */
+  async newChildren(demand: string, batch: string): Promise<string[]> {
+    const tickets: string[] = [];
+    for (;;) {
+      const query = { filter: { batch }, limit: 1_000, cursor: this.#batchCursors.get(batch) };
+      const page = await this.context.work.items(demand, query);
+      const last = page.ok ? page.value.items.at(-1) : undefined;
+      if (!page.ok || last === undefined) return tickets;
+      tickets.push(...page.value.items.map(({ ticket }) => ticket));
+      this.#batchCursors.set(batch, cursorAfter(last));
+      if (!page.value.more) return tickets;
+    }
   }
 
   /** Lets all Capabilities take items, or stops them. */

@@ -107,7 +107,22 @@ export class TestRuntime implements TestMode {
     return this.node.isInPostgres(demand);
   }
 
+  newChildren(demand: string, batch: string): Promise<string[]> {
+    return this.node.newChildren(demand, batch);
+  }
+
+  nowEpochMs(): number {
+    return this.node.nowEpochMs();
+  }
+
+  crashesAfter(name: string): boolean {
+    const crash = this.node.crashes.find((it) => it.step === name && !it.hasHappened);
+    if (crash !== undefined) crash.hasHappened = true;
+    return crash !== undefined;
+  }
+
   observe(add: ObservedAdd, outcome: Promise<Outcome<unknown>>): void {
+    if (add.options.ifExists === "keep" && this.#items.has(add.ticket)) return;
     const item = { ...add, outcome: undefined };
     this.#items.set(add.ticket, item);
     void outcome.then((it) => Object.assign(item, { outcome: it }));

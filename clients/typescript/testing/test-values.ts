@@ -40,3 +40,9 @@ export interface AddedItem<Req, Res> {
   /** Undefined until the item has finished. */
   readonly outcome: Outcome<Res> | undefined;
 }
+
+/** A crash that `crashAfterStep` has planned. */
+export interface PlannedCrash {
+  /** Assert this, because with a misspelt name nothing crashes. */
+  readonly hasHappened: boolean;
+}

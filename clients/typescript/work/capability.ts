@@ -2,16 +2,20 @@
  * The provider's API. It takes an item whenever a slot is free, and runs the program's function.
  */
 import type { ApplicationError } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { RecentMap } from "../../../runtime/pure/collections/recent-map.ts";
+import { validateKind } from "../../../runtime/pure/item-key.ts";
 import type { MessageCodec, MessageInput } from "../../../sidecar/contract/message-codec.ts";
 import { apiLimits } from "../../../sidecar/http/limits.ts";
 import type {
   CapabilityFunction,
   CapabilityOptions,
+  KindFunctions,
   WorkContext,
   WorkerOptions,
 } from "./capability-options.ts";
 import { resolveGraceMs, type CloseOptions } from "../close-options.ts";
-import { captureContext } from "./async-context.ts";
+import { captureContext } from "../async-context.ts";
+import { runBatch } from "./batch.ts";
 import { resolveProgramContract, withJsonName } from "./contract-options.ts";
 import { ignoredSettingsWarning, resolveSettings } from "./demand-options.ts";
 import { capabilitySettings } from "../../../resources/settings/index.ts";
@@ -19,6 +23,7 @@ import { checkFunction, checkOptions, type OptionTypes } from "../option-types.t
 import { currentProgram, type Hold } from "../program.ts";
 import { truncate } from "../error-chain.ts";
 import { SdkError } from "../sdk-error.ts";
+import { Steps, type StepsEnvironment } from "./steps.ts";
 import { StuckAttempts } from "./stuck-attempts.ts";
 import { startSpan } from "./tracing.ts";
 import { capabilityKey, validatePayloadSize, type WorkBackend } from "./work-backend.ts";
@@ -38,6 +43,8 @@ const optionTypes: OptionTypes<CapabilityOptions<unknown, unknown>> = {
 
 const dayMs = 86_400_000;
 
+const realTime: StepsEnvironment = { nowEpochMs: () => Date.now() };
+
 /**
  * A worker: it does the items of every Demand with the same contract. It starts at once, and keeps
  * the process alive until it is closed.
@@ -49,37 +56,43 @@ export class Capability<Req = unknown, Res = unknown> {
   readonly name: string;
   readonly #request: MessageCodec<Req>;
   readonly #response: MessageCodec<Res>;
-  readonly #function: CapabilityFunction<Req, Res>;
+  /** Returns undefined for a kind that the program lacks. */
+  readonly #functionOf: (kind: string | undefined) => CapabilityFunction<Req, Res> | undefined;
   readonly #program = currentProgram();
   readonly #key: string;
   readonly #hold: Hold<WorkBackend>;
   readonly #worker: Worker;
   #closed: Promise<void> | undefined;
   #hasWarnedOfMismatch = false;
+  readonly #warnedKinds = new RecentMap<string, true>(1_000);
 
   /**
    * It replaces an older Capability of this process with the same name and contract.
    * @param name the name of the Capability and of its contract, `{ json: NAME }`.
-   * @param work does one item. Each call begins in the current context of `AsyncLocalStorage`.
+   * @param work does one item. Each call begins in the current context of `AsyncLocalStorage`. It
+   *   may be an object with a function for each kind. Items of other kinds are then given back.
    * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
    */
   constructor(
     name: string,
-    work: CapabilityFunction<Req, NoInfer<Res>>,
+    work: CapabilityFunction<Req, NoInfer<Res>> | NoInfer<KindFunctions<Req, Res>>,
     options?: WorkerOptions<Req, Res>,
   );
   /** This form takes protobuf messages, or a name that differs from that of the contract. */
-  constructor(options: CapabilityOptions<Req, Res>, work: CapabilityFunction<Req, NoInfer<Res>>);
+  constructor(
+    options: CapabilityOptions<Req, Res>,
+    work: CapabilityFunction<Req, NoInfer<Res>> | NoInfer<KindFunctions<Req, Res>>,
+  );
   constructor(
     first: string | CapabilityOptions<Req, Res>,
-    work: CapabilityFunction<Req, Res>,
+    work: CapabilityFunction<Req, Res> | KindFunctions<Req, Res>,
     third?: WorkerOptions<Req, Res>,
   ) {
     const options = withJsonName("new Capability", first, third);
     const contract = resolveProgramContract(options);
     const { middleware, exitWhenStuckMs, concurrency, maxDemands } = options;
     checkOptions("new Capability", options, optionTypes);
-    checkFunction("The second argument", work);
+    this.#functionOf = functionsByKind(work, middleware);
     if (middleware !== undefined) checkFunction("middleware", middleware);
     if (exitWhenStuckMs !== undefined && !(exitWhenStuckMs >= 0 && exitWhenStuckMs <= dayMs)) {
       const message = `exitWhenStuckMs is ${exitWhenStuckMs}. It must be from 0 to ${dayMs}.`;
@@ -87,10 +100,6 @@ export class Capability<Req = unknown, Res = unknown> {
     }
     this.#request = contract.request;
     this.#response = contract.response;
-    this.#function =
-      middleware === undefined
-        ? work
-        : (item, context) => middleware(item, context, async () => work(item, context));
     this.name = contract.name;
     const settings = resolveSettings(capabilitySettings, { concurrency, maxDemands });
     const spec = { name: this.name, contract: contract.spec, settings };
@@ -166,21 +175,47 @@ export class Capability<Req = unknown, Res = unknown> {
 
   /** Runs the function on one item. Never rejects. */
   async #attempt(attempt: Attempt): Promise<Settlement> {
+    const work = this.#functionOf(attempt.item.kind);
+    if (work === undefined) return this.#unknownKind(attempt.item.kind);
     let item: Req;
     try {
       item = this.#request.fromBinary(attempt.item.request);
     } catch (error) {
       return this.#failed(attempt, this.#unreadable(error));
     }
+    let steps: Steps | undefined;
+    let isRunning = true;
+    const stepsOf = (): Steps => {
+      if (steps !== undefined) return steps;
+      steps = new Steps(attempt, this.#program.testMode ?? realTime);
+      // A call that the function has left behind must not begin anything.
+      if (!isRunning) void steps.finish(false);
+      return steps;
+    };
     try {
-      const work = this.#function;
-      return {
-        case: "complete",
-        value: this.#encode(attempt, await work(item, contextOf(attempt))),
-      };
+      const result = await work(item, contextOf(attempt, stepsOf));
+      isRunning = false;
+      const decided = steps && (await steps.finish(false));
+      return decided ?? { case: "complete", value: this.#encode(attempt, result) };
     } catch (error) {
-      return this.#failed(attempt, isInspectable(error) ? error : new Error("(no text)"));
+      const decided = isRunning ? steps && (await steps.finish(true)) : undefined;
+      isRunning = false;
+      return (
+        decided ?? this.#failed(attempt, isInspectable(error) ? error : new Error("(no text)"))
+      );
     }
+  }
+
+  #unknownKind(kind = ""): Settlement {
+    if (this.#warnedKinds.get(kind) === undefined) {
+      const items = kind === "" ? "items without a kind" : `the kind "${kind}"`;
+      const message =
+        `The Capability ${this.name} has no function for ${items}. It gives such items back, so ` +
+        "that another worker can take them. Add a function, or cancel the items.";
+      this.#program.warn({ code: "UNKNOWN_KIND", message });
+    }
+    this.#warnedKinds.set(kind, true);
+    return { case: "unknownKind", value: true };
   }
 
   /** @throws {RejectError} because another attempt would repeat the work, and fail alike. */
@@ -237,7 +272,34 @@ export class Capability<Req = unknown, Res = unknown> {
   }
 }
 
-function contextOf(attempt: Attempt): WorkContext {
+/** @throws {SdkError} `INVALID_OPTION`. */
+function functionsByKind<Req, Res>(
+  work: CapabilityFunction<Req, Res> | object,
+  middleware: WorkerOptions<Req, Res>["middleware"],
+): (kind: string | undefined) => CapabilityFunction<Req, Res> | undefined {
+  const wrap = (name: string, given: unknown): CapabilityFunction<Req, Res> => {
+    checkFunction<CapabilityFunction<Req, Res>>(name, given);
+    const own = given === work ? given : given.bind(work);
+    if (middleware === undefined) return own;
+    return (item, context) => middleware(item, context, async () => own(item, context));
+  };
+  if (typeof work !== "object" || work === null) {
+    const forAll = wrap("The second argument", work);
+    return () => forAll;
+  }
+  const byKind = new Map<string | undefined, CapabilityFunction<Req, Res>>();
+  for (const [kind, given] of Object.entries(work)) {
+    const problem = validateKind(kind);
+    if (problem !== undefined) throw new SdkError("INVALID_OPTION", `new Capability: ${problem}`);
+    byKind.set(kind, wrap(`The function of the kind "${kind}"`, given));
+  }
+  if (byKind.size > 0) return (kind) => byKind.get(kind);
+  const message = "The second argument has no function of its own. Pass one, or one for each kind.";
+  throw new SdkError("INVALID_OPTION", message);
+}
+
+/** @param stepsOf creates the steps at their first use, because most items have none. */
+function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
   const {
     ticket,
     attempt: number,
@@ -260,6 +322,16 @@ function contextOf(attempt: Attempt): WorkContext {
     traceparent,
     heartbeat: (progress) =>
       attempt.heartbeat(progress && truncate(progress, apiLimits.progressLength)),
+    kind: attempt.item.kind,
+    batchId: attempt.item.batch,
+    get cursor() {
+      return stepsOf().cursor;
+    },
+    save: (cursor) => stepsOf().save(cursor),
+    step: (name, work) => stepsOf().step(name, work),
+    sleep: (name, durationMs) => stepsOf().sleep(name, durationMs),
+    batch: (name: string, demand: object, source: unknown, options: unknown = {}) =>
+      runBatch(stepsOf(), { name, demand, source, options }),
   };
 }
 

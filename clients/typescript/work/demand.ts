@@ -1,15 +1,34 @@
 /** The producer's API. It adds items and delivers their outcomes. */
 import { types } from "node:util";
-import type { Outcome as OutcomeMessage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type {
+  BatchCall,
+  Call,
+  Outcome as OutcomeMessage,
+} from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 import { RecentMap } from "../../../runtime/pure/collections/recent-map.ts";
 import type { MessageCodec, MessageInput } from "../../../sidecar/contract/message-codec.ts";
+import { captureContext } from "../async-context.ts";
 import { type CloseOptions, resolveGraceMs } from "../close-options.ts";
 import { checkFunction, checkOptions } from "../option-types.ts";
 import { currentProgram, type Hold, type TestMode } from "../program.ts";
 import { SdkError } from "../sdk-error.ts";
 import { addMany } from "./add-many.ts";
-import { captureContext } from "./async-context.ts";
+import {
+  Admin,
+  type BatchStatus,
+  type BulkOptions,
+  type BulkResult,
+  type ItemCounts,
+  type ItemFilter,
+  type ItemPage,
+  type ItemStatus,
+  type ListItemsOptions,
+  type RedriveOptions,
+  type RedriveResult,
+} from "./admin.ts";
+import type { Children } from "./batch.ts";
+import { type Caller, refusalOf, refused, refuseTicket } from "./calls.ts";
 import { resolveProgramContract, withJsonName } from "./contract-options.ts";
 import {
   type DemandOptions,
@@ -20,7 +39,7 @@ import {
 import { ItemError, type Refusal, resultOf } from "./item-error.ts";
 import { Handle, type ItemHandle, type ResultOptions } from "./item-handle.ts";
 import { itemOptionTypes, type WorkItemOptions } from "./item-options.ts";
-import { type ItemStatus, itemStatusOf, refuseTicket, wasCancelled } from "./lookups.ts";
+import type { AnyRequest, KindName, KindOptions, KindRequest, KindResult, Kinds } from "./kinds.ts";
 import { decodeOutcome, type Outcome, refusedOutcome } from "./outcome.ts";
 import { closedRefusal, type Producer, Submission } from "./producer.ts";
 import {
@@ -69,6 +88,7 @@ export class Demand<Req = unknown, Res = unknown> {
   readonly #request: MessageCodec<Req>;
   readonly #response: MessageCodec<Res>;
   readonly #spec: DemandSpec;
+  readonly #admin: Admin<Req, Res>;
   readonly #program = currentProgram();
   readonly #ignoredSettings: ReturnType<typeof ignoredSettingsWarning>;
   /** Counts what `close` waits for: responses, wanted outcomes, and calls of the handler. */
@@ -96,6 +116,7 @@ export class Demand<Req = unknown, Res = unknown> {
     const contract = resolveProgramContract(options);
     this.#request = contract.request;
     this.#response = contract.response;
+    this.#admin = new Admin((call) => this.#call(call), contract.request, contract.response);
     this.name = contract.name;
     const settings = resolveDemandSettings(options);
     this.#spec = { name: this.name, contract: contract.spec, settings };
@@ -104,6 +125,12 @@ export class Demand<Req = unknown, Res = unknown> {
     if (this.#program.testMode !== undefined) this.announce();
   }
 
+  /** On a Demand with `Kinds`, the request and the result are those of the kind. */
+  add<Functions, Kind extends KindName<Functions>>(
+    this: Demand<Kinds<Functions>>,
+    request: KindRequest<Functions[Kind]>,
+    options: KindOptions<Kind>,
+  ): Promise<ItemHandle<KindResult<Functions[Kind]>>>;
   /**
    * Adds an item, and resolves when the queue has it, as durably as its Demand asks. Items are
    * added in the order of the calls.
@@ -113,10 +140,18 @@ export class Demand<Req = unknown, Res = unknown> {
    *   after 60 s without a sidecar.
    * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
    */
+  add(request: MessageInput<Req>, options?: WorkItemOptions): Promise<ItemHandle<Res>>;
   async add(request: MessageInput<Req>, options: WorkItemOptions = {}): Promise<ItemHandle<Res>> {
     return new Handle(ticketOf(await this.#add("add", request, options).accepted), this);
   }
 
+  /** On a Demand with `Kinds`, the request and the result are those of the kind. */
+  addInTransaction<Functions, Kind extends KindName<Functions>>(
+    this: Demand<Kinds<Functions>>,
+    client: SqlClient,
+    request: KindRequest<Functions[Kind]>,
+    options: KindOptions<Kind, TransactionItemOptions>,
+  ): Promise<ItemHandle<KindResult<Functions[Kind]>>>;
   /**
    * Adds an item as a part of the program's own transaction: it runs if that commits, and never if
    * that rolls back. The Demand must have `durability: Postgres`, on the same database. The call
@@ -131,6 +166,11 @@ export class Demand<Req = unknown, Res = unknown> {
    * await mails.addInTransaction(client, { to });
    * await client.query("commit");
    */
+  addInTransaction(
+    client: SqlClient,
+    request: MessageInput<Req>,
+    options?: TransactionItemOptions,
+  ): Promise<ItemHandle<Res>>;
   async addInTransaction(
     client: SqlClient,
     request: MessageInput<Req>,
@@ -159,11 +199,18 @@ export class Demand<Req = unknown, Res = unknown> {
     }
   }
 
+  /** On a Demand with `Kinds`, the request and the result are those of the kind. */
+  addAndWait<Functions, Kind extends KindName<Functions>>(
+    this: Demand<Kinds<Functions>>,
+    request: KindRequest<Functions[Kind]>,
+    options: KindOptions<Kind> & ResultOptions,
+  ): Promise<KindResult<Functions[Kind]>>;
   /**
    * Adds an item and waits for its result. It saves the round trip of a later `result`. If the
    * signal aborts before the queue has accepted the item, the item is cancelled.
    * @throws {ItemError} what `add` and `result` throw.
    */
+  addAndWait(request: MessageInput<Req>, options?: WorkItemOptions & ResultOptions): Promise<Res>;
   async addAndWait(
     request: MessageInput<Req>,
     { signal, ...options }: WorkItemOptions & ResultOptions = {},
@@ -181,6 +228,14 @@ export class Demand<Req = unknown, Res = unknown> {
     return resultOf(this.#decode(ended), true);
   }
 
+  /** On a Demand with `Kinds`, the requests and the results are those of the kind. */
+  addMany<Functions, Kind extends KindName<Functions>, Given>(
+    this: Demand<Kinds<Functions>>,
+    requests:
+      | Iterable<Given & KindRequest<Functions[Kind]>>
+      | AsyncIterable<Given & KindRequest<Functions[Kind]>>,
+    options: KindOptions<Kind> | ((request: Given, index: number) => KindOptions<Kind>),
+  ): Promise<ItemHandle<KindResult<Functions[Kind]>>[]>;
   /**
    * Adds an item for each request, in order, and returns their handles. It reads the requests only
    * as fast as the queue accepts them. It is not a transaction: at the first refusal it stops
@@ -189,6 +244,10 @@ export class Demand<Req = unknown, Res = unknown> {
    * @throws {AddManyError} which says what was added, what was refused and what is unknown.
    * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
    */
+  addMany(
+    requests: Iterable<MessageInput<Req>> | AsyncIterable<MessageInput<Req>>,
+    options?: WorkItemOptions | ((request: MessageInput<Req>, index: number) => WorkItemOptions),
+  ): Promise<ItemHandle<Res>[]>;
   async addMany(
     requests: Iterable<MessageInput<Req>> | AsyncIterable<MessageInput<Req>>,
     options:
@@ -225,8 +284,8 @@ export class Demand<Req = unknown, Res = unknown> {
    * @returns false if the item had already ended in another way.
    * @throws {ItemError} for example `UNKNOWN_TICKET` or `QUEUE_AWAY`.
    */
-  async cancel(id: string): Promise<boolean> {
-    return wasCancelled(await this.#lookUp(id, true));
+  cancel(id: string): Promise<boolean> {
+    return this.#track(this.#admin.cancel(id));
   }
 
   /**
@@ -234,8 +293,92 @@ export class Demand<Req = unknown, Res = unknown> {
    * @returns undefined if the id is unknown, or the item's outcome is no longer retained.
    * @throws {ItemError} for example `QUEUE_AWAY`.
    */
-  async lookup(id: string): Promise<ItemStatus<Res> | undefined> {
-    return itemStatusOf(this.#response, await this.#lookUp(id, false));
+  lookup(id: string): Promise<ItemStatus<Res, AnyRequest<Req>> | undefined>;
+  lookup(id: string): Promise<ItemStatus<Res> | undefined> {
+    return this.#admin.lookup(id);
+  }
+
+  /**
+   * Reads a page of the items that match a filter, the oldest first. With the durability Memory or
+   * Disk, this and the following calls cover only the queue of this pod.
+   * @throws {ItemError} for example `INVALID_ARGUMENT` or `QUEUE_AWAY`.
+   * @throws {SdkError} `INVALID_OPTION` for an unknown field, a wrong type, or empty `ids`.
+   */
+  list(filter?: ItemFilter, options?: ListItemsOptions): Promise<ItemPage<Res, AnyRequest<Req>>>;
+  list(filter: ItemFilter = {}, options: ListItemsOptions = {}): Promise<ItemPage<Res>> {
+    return this.#admin.list(filter, options);
+  }
+
+  /** Counts the items that match a filter, by state. It throws what `list` throws. */
+  counts(filter: ItemFilter = {}): Promise<ItemCounts> {
+    return this.#admin.counts(filter);
+  }
+
+  /**
+   * Cancels the open items that match a filter and existed when the call began. It works in slices,
+   * so the queue goes on. A filter with only a `batchId` also keeps further items out of that batch.
+   * @param filter an empty one needs `all: true`.
+   * @throws {ItemError} as `list` does. The slices before the error stay done.
+   * @throws {SdkError} `INVALID_OPTION`, also for a field of the filter that is undefined.
+   */
+  async cancelMany(filter: ItemFilter, options: BulkOptions = {}): Promise<BulkResult> {
+    const { changed } = await this.#track(this.#admin.change("cancel", filter, options));
+    return { changed };
+  }
+
+  /**
+   * Runs the dead items of a filter again, from their checkpoints. With the state `delayed`, it runs
+   * the items that wait for a retry now. Otherwise it is like `cancelMany`.
+   */
+  redriveMany(filter: ItemFilter, options: RedriveOptions = {}): Promise<RedriveResult> {
+    return this.#track(this.#admin.change("redrive", filter, options));
+  }
+
+  /** Deletes the dead items of a filter. Otherwise it is like `cancelMany`. */
+  async discardMany(filter: ItemFilter, options: BulkOptions = {}): Promise<BulkResult> {
+    const { changed } = await this.#track(this.#admin.change("discard", filter, options));
+    return { changed };
+  }
+
+  /**
+   * Stops the queue from starting items, until `resume`. Adds and running items go on.
+   * @returns false if a call had already paused it.
+   * @throws {ItemError} for example `QUEUE_AWAY`.
+   */
+  pause(): Promise<boolean> {
+    return this.#track(this.#admin.setPaused(true));
+  }
+
+  /**
+   * Ends a `pause`.
+   * @returns false if the queue was not paused.
+   * @throws {ItemError} for example `INVALID_ARGUMENT` if the manifest has paused the Demand.
+   */
+  resume(): Promise<boolean> {
+    return this.#track(this.#admin.setPaused(false));
+  }
+
+  /**
+   * Reads the counts of a batch whose items are in this Demand.
+   * @returns undefined if the id is unknown, or the batch is no longer retained.
+   * @throws {ItemError} for example `QUEUE_AWAY`.
+   */
+  lookupBatch(id: string): Promise<BatchStatus | undefined> {
+    return this.#admin.lookupBatch(id);
+  }
+
+  /** `WorkContext.batch` reads this. @internal */
+  get asChildren(): Children<MessageInput<Req>> {
+    return {
+      name: this.name,
+      encode: (request) => this.#encode(this.#request.create(request)),
+      call: async (value, options) => {
+        const response = await this.#track(this.#call({ case: "batch", value }));
+        if (response.case !== "batch") return refusalOf(response);
+        await this.#observeChildren(value, options);
+        return response.value;
+      },
+    };
   }
 
   /**
@@ -365,7 +508,7 @@ export class Demand<Req = unknown, Res = unknown> {
       span ? { ...options, traceparent: span.traceparent } : options,
     );
     const { testMode, config } = this.#program;
-    if (testMode !== undefined) void this.#track(this.#observe(add, options, testMode));
+    if (testMode !== undefined) void this.#track(this.#observeAdd(add, options, testMode));
     if (span !== undefined) void add.accepted.then(() => span.end(add.ticket, add.refusal?.code));
     void this.#track(add.accepted);
     if (this.#handler !== undefined) void this.#track(this.#handle(add, message));
@@ -374,11 +517,23 @@ export class Demand<Req = unknown, Res = unknown> {
     return add;
   }
 
-  /** Keeps the test's queue open until the item has ended, as a sidecar does after `close`. */
-  async #observe(add: Submission, options: WorkItemOptions, testMode: TestMode): Promise<void> {
+  async #observeAdd(add: Submission, options: WorkItemOptions, testMode: TestMode): Promise<void> {
     const bytes = add.request;
     const ticket = await add.accepted;
-    if (typeof ticket !== "string") return;
+    if (typeof ticket === "string") this.#observe(ticket, bytes, options, testMode);
+  }
+
+  async #observeChildren({ id, page }: BatchCall, options: readonly WorkItemOptions[]) {
+    const { testMode } = this.#program;
+    if (testMode === undefined || page === undefined) return;
+    for (const [index, ticket] of (await testMode.newChildren(this.name, id)).entries()) {
+      const add = page.items[index];
+      if (add !== undefined) this.#observe(ticket, add.request, { ...options[index] }, testMode);
+    }
+  }
+
+  /** Keeps the test's queue open until the item has ended, as a sidecar does after `close`. */
+  #observe(ticket: string, bytes: Uint8Array, options: WorkItemOptions, testMode: TestMode): void {
     const { value: producer, release } = this.#program.holdProducer(this.#spec);
     const outcome = producer.watch(testMode, ticket).then((ended) => this.#decode(ended));
     const request = this.#request.fromBinary(bytes);
@@ -453,11 +608,10 @@ export class Demand<Req = unknown, Res = unknown> {
     return promise;
   }
 
-  #lookUp(id: string, cancel: boolean): ReturnType<Producer["lookups"]["lookup"]> {
+  /** @throws {SdkError} `NOT_CONFIGURED`. */
+  async #call(call: Call["kind"]): ReturnType<Caller> {
     this.announce();
-    if (this.#hold === undefined) throw new ItemError(closedRefusal);
-    const response = this.#hold.value.lookups.lookup(id, cancel);
-    return cancel ? this.#track(response) : response;
+    return this.#hold?.value.calls.call(call) ?? refused(closedRefusal);
   }
 
   #decode(ended: Ended): Outcome<Res> {

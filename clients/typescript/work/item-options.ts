@@ -1,12 +1,17 @@
 /** The options of an item, and the checks that come before it is sent. */
 import { types } from "node:util";
-import { validateKey } from "../../../runtime/pure/item-key.ts";
+import type { Add } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { validateKey, validateKind } from "../../../runtime/pure/item-key.ts";
 import type { OptionTypes } from "../option-types.ts";
 import type { SystemError } from "./outcome.ts";
 import { validatePayloadSize } from "./work-backend.ts";
 
 /** Options of an item. All durations are in ms from now. A key has 1 to 256 characters. */
 export interface WorkItemOptions {
+  /** The sort of work. It has 1 to 64 characters: letters, digits and `_-.:/`. @default none */
+  readonly kind?: string;
+  /** 1 to 100. @default `retry.maxAttempts` of the Demand */
+  readonly maxAttempts?: number;
   /** Adds with the same key and request are one item, as long as the queue retains the key. */
   readonly idempotencyKey?: string;
   /** Items with the same key run one at a time, in the order of adding. */
@@ -18,6 +23,11 @@ export interface WorkItemOptions {
    * request, delay, deadline and trace context. Its priority and other keys stay.
    */
   readonly uniqueKey?: string;
+  /**
+   * With `keep`, an add whose `uniqueKey` has an item that waits or runs gets the id of that item,
+   * and changes nothing. @default "replace"
+   */
+  readonly ifExists?: "keep" | "replace";
   /** 0 to 9, and 9 is the most urgent. @default 4 */
   readonly priority?: number;
   /** The item does not start before this time has passed. At most 366 days. */
@@ -30,7 +40,30 @@ export interface WorkItemOptions {
   readonly traceparent?: string;
 }
 
+/** The options of an item in a batch. It needs no key against repeats, and may have none. */
+export type BatchItemOptions = Omit<WorkItemOptions, "idempotencyKey" | "uniqueKey" | "ifExists">;
+
+/** One page of the requests of a batch. */
+export interface BatchPage<Req, Cursor> {
+  /** At most 1,000, with about 16 MiB in all, and at most the batch's share of the queue. */
+  readonly requests: readonly Req[];
+  /** The cursor of the next page: JSON of at most 4,096 characters. The last page has none. */
+  readonly next?: Cursor | null | undefined;
+}
+
+/**
+ * The requests of a batch. An array must be the same in every attempt. A function gets `next` of
+ * the page before, or undefined at first, and may be called with one cursor more than once. Give
+ * its parameter a type unless the cursor is a number.
+ */
+export type BatchSource<Req, Cursor = number> =
+  | readonly Req[]
+  | ((cursor: Cursor | undefined) => BatchPage<Req, Cursor> | Promise<BatchPage<Req, Cursor>>);
+
 export const itemOptionTypes: OptionTypes<WorkItemOptions> = {
+  kind: "string",
+  maxAttempts: "number",
+  ifExists: "string",
   idempotencyKey: "string",
   orderingKey: "string",
   fairnessKey: "string",
@@ -56,11 +89,51 @@ export function validateAdd(
     validateKey("orderingKey", options.orderingKey) ??
     validateKey("fairnessKey", options.fairnessKey) ??
     validateKey("uniqueKey", options.uniqueKey) ??
+    validateIfExists(options) ??
+    validateKind(options.kind) ??
+    validateUint32("maxAttempts", options.maxAttempts, "a whole number from 1 to 100") ??
     validateUint32("priority", options.priority, "a whole number from 0 to 9") ??
     validateMs("delayMs", options.delayMs, "0 to 366 days") ??
     validateRunAt(options.runAt) ??
     validateMs("deadlineMs", options.deadlineMs, "1 ms to 7 days more than the delay");
   return message === undefined ? undefined : { code: "INVALID_ARGUMENT", message };
+}
+
+/** The message of a valid add. Its producer sets the fields that belong to a stream. */
+export function addMessage(request: Uint8Array, options: WorkItemOptions): Add {
+  return {
+    $typeName: "spillway.app.v1.Add",
+    number: 0n,
+    request,
+    repeat: false,
+    confirmedThrough: 0n,
+    withoutOutcome: true,
+    kind: options.kind,
+    maxAttempts: options.maxAttempts,
+    keepExisting: options.ifExists === "keep",
+    idempotencyKey: options.idempotencyKey,
+    orderingKey: options.orderingKey,
+    fairnessKey: options.fairnessKey,
+    uniqueKey: options.uniqueKey,
+    priority: options.priority,
+    delayMs: uint64Of(options.delayMs),
+    runAtEpochMs: uint64Of(options.runAt?.getTime()),
+    deadlineMs: uint64Of(options.deadlineMs),
+    traceparent: options.traceparent?.slice(0, 512),
+  };
+}
+
+function uint64Of(valueMs: number | undefined): bigint | undefined {
+  return valueMs === undefined ? undefined : BigInt(Math.ceil(valueMs));
+}
+
+function validateIfExists({ ifExists, uniqueKey }: WorkItemOptions): string | undefined {
+  if (ifExists === undefined) return undefined;
+  if (!["keep", "replace"].includes(ifExists)) {
+    return `ifExists is ${JSON.stringify(ifExists.slice(0, 80))}. It must be "keep" or "replace".`;
+  }
+  const needsKey = "ifExists needs a uniqueKey, by which the existing item is found.";
+  return uniqueKey === undefined ? needsKey : undefined;
 }
 
 function validateMs(name: string, ms: number | undefined, allowed: string): string | undefined {

@@ -35,9 +35,9 @@ import type {
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { type ClientStreamEnd, type Endpoint, Reconnector } from "../client-stream.ts";
 import type { WarningListener } from "../warning.ts";
+import { Calls } from "./calls.ts";
 import type { Refusal } from "./item-error.ts";
-import { validateAdd, type WorkItemOptions } from "./item-options.ts";
-import { Lookups } from "./lookups.ts";
+import { addMessage, validateAdd, type WorkItemOptions } from "./item-options.ts";
 import { contractMessage, type DemandSpec } from "./work-backend.ts";
 
 /** An add fails after this long without a stream. The queue retains its receipt for 10 minutes. */
@@ -113,7 +113,7 @@ export class Submission {
 
 /** The stream of one Demand, which all of its objects in a program share. */
 export class Producer {
-  readonly lookups = new Lookups();
+  readonly calls = new Calls();
   readonly #opened = Promise.withResolvers<Refusal | undefined>();
   readonly #reconnector: Reconnector<ProduceCommand, ProduceEvent>;
   /** All that waits for a response or an outcome, by number. */
@@ -218,7 +218,7 @@ export class Producer {
 
   /** Call it after every owner has abandoned its items. */
   async close(): Promise<void> {
-    this.lookups.disconnect(closedRefusal, true);
+    this.calls.disconnect(closedRefusal, true);
     await this.#reconnector.close();
   }
 
@@ -276,24 +276,11 @@ export class Producer {
       return;
     }
     while (this.#isConfirmed(this.#confirmedThrough + 1)) this.#confirmedThrough += 1;
-    const value = {
-      $typeName: "spillway.app.v1.Add",
-      number,
-      request,
-      repeat: add.sendCount > 0,
-      confirmedThrough: BigInt(this.#confirmedThrough),
-      keepExisting: false,
-      withoutOutcome: !add.isWatched,
-      idempotencyKey: options.idempotencyKey,
-      orderingKey: options.orderingKey,
-      fairnessKey: options.fairnessKey,
-      uniqueKey: options.uniqueKey,
-      priority: options.priority,
-      delayMs: uint64Of(options.delayMs),
-      runAtEpochMs: uint64Of(options.runAt?.getTime()),
-      deadlineMs: uint64Of(options.deadlineMs),
-      traceparent: options.traceparent?.slice(0, 512),
-    } as const;
+    const value = addMessage(request, options);
+    value.number = number;
+    value.repeat = add.sendCount > 0;
+    value.confirmedThrough = BigInt(this.#confirmedThrough);
+    value.withoutOutcome = !add.isWatched;
     add.sendCount += 1;
     this.#send({ case: "add", value }, request.length);
   }
@@ -310,7 +297,7 @@ export class Producer {
   #onEvent({ kind }: ProduceEvent): void {
     if (kind.case === undefined) return;
     if (kind.case === "opened") return this.#onOpened(kind.value);
-    if (kind.case === "called") return this.lookups.onResponse(kind.value);
+    if (kind.case === "called") return this.calls.onResponse(kind.value);
     const number = Number(kind.value.number);
     const add = this.#open.get(number);
     if (kind.case === "outcome") {
@@ -333,7 +320,7 @@ export class Producer {
     this.#unsentAdds = [];
     this.#unsentWatches = [];
     for (const it of this.#open.values()) this.#enqueue(it);
-    this.lookups.connect((value) => this.#send({ case: "call", value }));
+    this.calls.connect((value, sizeBytes) => this.#send({ case: "call", value }, sizeBytes));
     this.#opened.resolve(undefined);
   }
 
@@ -376,7 +363,7 @@ export class Producer {
     this.#lostAtMs = Math.min(this.#lostAtMs, nowMs);
     this.#refusal = kind === "refused" || kind === "failed" ? { code, message } : undefined;
     if (kind === "failed") this.#opened.resolve(this.#refusal);
-    this.lookups.disconnect(this.#refusal);
+    this.calls.disconnect(this.#refusal);
     const unreachable = {
       code: "SIDECAR_UNREACHABLE",
       message: `The sidecar could not be reached for ${unreachableTimeoutMs / 1_000} s (${message}).`,
@@ -395,8 +382,4 @@ export class Producer {
 
 function command(kind: ProduceCommand["kind"]): ProduceCommand {
   return { $typeName: "spillway.app.v1.ProduceCommand", kind };
-}
-
-function uint64Of(valueMs: number | undefined): bigint | undefined {
-  return valueMs === undefined ? undefined : BigInt(Math.ceil(valueMs));
 }

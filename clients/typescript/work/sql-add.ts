@@ -11,7 +11,7 @@ export interface SqlClient {
 }
 
 /** The options of an item in PostgreSQL, which has no unique keys. */
-export type TransactionItemOptions = Omit<WorkItemOptions, "uniqueKey">;
+export type TransactionItemOptions = Omit<WorkItemOptions, "uniqueKey" | "ifExists">;
 
 export const noUniqueKeys: Refusal = {
   code: "INVALID_ARGUMENT",
@@ -23,7 +23,8 @@ export const noUniqueKeys: Refusal = {
 /** Durations count from the database's clock. Source: sidecar/work/postgres/sql/adds.sql. */
 const statement = `select spillway.add($1::text, $2::text::jsonb, $3::int,
   coalesce(to_timestamp($4::float8 / 1000), clock_timestamp() + $5::float8 * interval '1 ms'),
-  clock_timestamp() + $6::float8 * interval '1 ms', $7::text, $8::text, $9::text, $10::text) as id`;
+  clock_timestamp() + $6::float8 * interval '1 ms', $7::text, $8::text, $9::text, $10::text,
+  kind => $11::text, max_attempts => $12::int) as id`;
 
 /** What a missing schema or grant needs, by SQLSTATE. */
 const remedies: Readonly<Record<string, string>> = {
@@ -69,7 +70,8 @@ export async function addRow(
 ): Promise<string> {
   const times = [item.runAt?.getTime(), item.delayMs, item.deadlineMs];
   const keys = [item.fairnessKey, item.orderingKey, item.idempotencyKey, item.traceparent];
-  const values = [item.demand, item.json, item.priority, ...times, ...keys].map((it) => it ?? null);
+  const given = [item.demand, item.json, item.priority, ...times, ...keys];
+  const values = [...given, item.kind, item.maxAttempts].map((it) => it ?? null);
   try {
     const { rows } = await client.query(statement, values);
     return String(Reflect.get(Object(rows[0]), "id"));

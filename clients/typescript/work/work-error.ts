@@ -75,6 +75,18 @@ export class RetryableError extends Error {
   }
 }
 
+/**
+ * `step`, `sleep`, `batch` and `save` throw this when the attempt is over, for example because its
+ * item sleeps. It is no failure, and catching it changes nothing: let it pass, and do not log it.
+ */
+export class InterruptedError extends Error {
+  override readonly name = "InterruptedError";
+
+  static {
+    brandError(this, "InterruptedError");
+  }
+}
+
 /** The limits on an error's code, message and JSON details. Source: work.proto. */
 const errorLimits = { code: 64, message: 4_096, detailsBytes: 16_384, detailsDepth: 100 } as const;
 

@@ -10,6 +10,7 @@ import type {
   WorkCommand,
   WorkEvent,
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Refusal } from "./item-error.ts";
 import type { StuckAttempts } from "./stuck-attempts.ts";
 import { WaitGroup } from "./wait-group.ts";
 import { type ClientStream, type Endpoint, Reconnector } from "../client-stream.ts";
@@ -24,9 +25,15 @@ const confirmMs = 30_000;
 
 const shuttingDown = "The worker is shutting down.";
 
+const leaseEnded: Refusal = { code: "STALE_LEASE", message: "its lease has ended" };
+
 /** One attempt at an item. */
 export class Attempt {
   readonly item: Item;
+  /** Its worker is closing, so it should give the item back at its next step. */
+  isClosing = false;
+  /** Gets the response to the save in flight. */
+  onSaved: ((refusal: Refusal | undefined) => void) | undefined;
   /** Undefined once the attempt is settled, or its stream has ended. */
   #stream: ClientStream<WorkCommand> | undefined;
   /** Created lazily, because most functions never read their signal. */
@@ -48,6 +55,17 @@ export class Attempt {
 
   abort(reason: string): void {
     (this.#abort ??= new AbortController()).abort(new DOMException(reason, "AbortError"));
+    this.onSaved?.(leaseEnded);
+  }
+
+  /** Resolves when the queue has the checkpoint, or to the refusal. Await it before the next. */
+  async save(checkpoint: Uint8Array): Promise<Refusal | undefined> {
+    const stream = this.#stream;
+    if (stream === undefined || this.isAborted) return leaseEnded;
+    const { delivery } = this.item;
+    const value = { $typeName: "spillway.app.v1.Save", delivery, checkpoint } as const;
+    stream.send(command({ case: "save", value }), checkpoint.length);
+    return new Promise((resolve) => (this.onSaved = resolve));
   }
 
   /** Resolves when the heartbeat has left this process, so the function may block afterwards. */
@@ -122,6 +140,7 @@ export class Worker {
   async close(graceMs: number): Promise<void> {
     const reconnector = this.#reconnector;
     this.#phase = "draining";
+    for (const attempt of this.#attempts.values()) attempt.isClosing = true;
     this.#components.stuck.clear();
     reconnector.stopReconnecting();
     if (reconnector.stream === undefined) this.#drained.resolve();
@@ -159,6 +178,9 @@ export class Worker {
         break;
       case "cancellation":
         this.#abort(this.#attempts.get(kind.value.delivery), kind.value.reason);
+        break;
+      case "saved":
+        this.#attempts.get(kind.value.delivery)?.onSaved?.(kind.value.refusal);
         break;
       case "refused": {
         const { ticket, refusal } = kind.value;
@@ -203,6 +225,7 @@ export class Worker {
       return;
     }
     const { delivery } = attempt.item;
+    attempt.isClosing = this.#phase === "draining";
     this.#attempts.set(delivery, attempt);
     this.#running += 1;
     this.#inFlight.add();

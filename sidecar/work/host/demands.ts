@@ -266,10 +266,7 @@ export class Demands {
     const host = this.#hosts.get(demand);
     if (host === undefined) return this.#unknown(demand);
     if (host.isReplicated || this.#components.isOnlyNode) return host.batch(call, contractTag);
-    const detail =
-      `The Demand ${demand} has a queue in each pod, so a parent could not find its batch again. ` +
-      "Give it the durability Replicated or Postgres.";
-    return refusal("INVALID_ARGUMENT", detail);
+    return noBatchesIn(demand);
   }
 
   async liftHolds(demand: string, fairnessKey: string | undefined): Promise<Result<LiftedHolds>> {
@@ -421,6 +418,14 @@ export class Demands {
     const known = this.configured.filter((host) => !host.isStandby).map((host) => host.name);
     return unknownResource("Demand", name, known);
   }
+}
+
+/** The refusal of a batch in a Demand with the durability Memory or Disk. */
+export function noBatchesIn(demand: string): Result<never> {
+  const detail =
+    `The Demand ${demand} has a queue in each pod, so a parent could not find its batch again. ` +
+    "Give it the durability Replicated or Postgres.";
+  return refusal("INVALID_ARGUMENT", detail);
 }
 
 /**

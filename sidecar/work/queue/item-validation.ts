@@ -56,7 +56,7 @@ export function optionsOfAdd(add: Add): AddOptions {
 export function validateItem(
   request: Uint8Array,
   options: AddOptions,
-  limits: DemandOptions["queue"],
+  limits: Pick<DemandOptions["queue"], "maxPayloadBytes" | "maxBytes">,
 ): WorkRefusal | undefined {
   const maxBytes = Math.min(limits.maxPayloadBytes, limits.maxBytes);
   if (request.length > maxBytes) {
@@ -86,7 +86,7 @@ export function validateItem(
 /** @returns why the call is invalid, or undefined. Free capacity is not checked here. */
 export function validateBatchCall(
   { id, page }: BatchCall,
-  limits: DemandOptions["queue"],
+  limits: Pick<DemandOptions["queue"], "maxPayloadBytes" | "maxBytes">,
   nowEpochMs: number,
 ): WorkRefusal | undefined {
   const { items = [], next = "" } = page ?? {};

@@ -15,23 +15,25 @@ import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgr
 import { hasPython, needsPython } from "../../support/python.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { socketCall } from "../../support/socket-client.ts";
-import type { Driver, DriverEvent, ItemOptions, Task } from "./driver.ts";
+import type { AdminCall, Driver, DriverEvent, ItemOptions, Task } from "./driver.ts";
 import { startHttpDriver } from "./http-driver.ts";
 import { startPythonDriver } from "./python-driver.ts";
 import { startSdkDriver } from "./sdk-driver.ts";
 
+/** A client with `hasJobs` also has `Driver.admin` and `Task.steps`, and passes kinds on. */
 const clients = [
   { name: "http", start: startHttpDriver, suite: describe },
-  { name: "typescript", start: startSdkDriver, suite: describe },
+  { name: "typescript", start: startSdkDriver, suite: describe, hasJobs: true },
   { name: "python", start: startPythonDriver, suite: skipUnless(hasPython(), needsPython) },
 ];
 const withPostgres = skipUnless(hasPostgres(), needsPostgres);
-const cases = clients.flatMap(({ name, start, suite }) => [
-  { name, start, suite, isInPostgres: false },
+const cases = clients.flatMap(({ name, start, suite, hasJobs = false }) => [
+  { name, start, suite, hasJobs, isInPostgres: false },
   {
     name: `${name}-postgres`,
     start,
     suite: hasPostgres() ? suite : withPostgres,
+    hasJobs,
     isInPostgres: true,
   },
 ]);
@@ -80,7 +82,7 @@ async function read(path: string): Promise<Json> {
 const reasonOf = async (ticket: string): Promise<string | undefined> =>
   (await read(`/v1/items/${ticket}/explain`)).reasons[0]?.code;
 
-for (const { name, start, suite, isInPostgres } of cases) {
+for (const { name, start, suite, hasJobs, isInPostgres } of cases) {
   suite(name, () => {
     const events: DriverEvent[] = [];
     let driver: Driver;
@@ -272,6 +274,64 @@ for (const { name, start, suite, isInPostgres } of cases) {
     test("traceparent reaches the worker", async () => {
       const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
       expect(await seen("started", await add({}, { traceparent }))).toMatchObject({ traceparent });
+    });
+
+    if (!hasJobs) return;
+    const admin = (...call: AdminCall): Promise<Json> => Promise.resolve(driver.admin?.(...call));
+    const reject = { code: "NO", message: "No.", details: null };
+
+    test("an add sets the kind and the number of attempts", async () => {
+      const ticket = await add({ failures: 1 }, { kind: "once", maxAttempts: 1 });
+      expect(await driver.outcome(ticket)).toMatchObject({ error: { code: "NOT_YET" } });
+      expect(eventsOf("started", ticket)).toMatchObject([{ kind: "once" }]);
+    });
+
+    test("one filter counts, lists, cancels and discards", async () => {
+      const filter = { kind: "filtered" };
+      const dead = await add({ reject }, filter);
+      await driver.outcome(dead);
+      const delayed = await add({}, { ...filter, delayMs: hourMs });
+      expect(await admin("counts", filter)).toMatchObject({ dead: 1, delayed: 1, done: 0 });
+      expect((await admin("list", filter)).items).toMatchObject([
+        { id: dead, state: "dead", ...filter, request: { reject }, failure: { code: "NO" } },
+        { id: delayed, state: "delayed" },
+      ]);
+      expect(await admin("cancelMany", filter)).toEqual({ changed: 1 });
+      expect(await admin("discardMany", { code: "NO", ...filter })).toEqual({ changed: 1 });
+      expect(await driver.outcome(delayed)).toEqual({ system: "CANCELLED" });
+    });
+
+    test("a pause holds an item back until it is lifted", async () => {
+      expect([await admin("pause"), await admin("pause")]).toEqual([true, false]);
+      const ticket = await add({});
+      expect(await admin("counts", { ids: [ticket] })).toMatchObject({ ready: 1 });
+      expect(await admin("resume")).toBe(true);
+      expect(await driver.outcome(ticket)).toEqual({ result: null });
+    });
+
+    test("a step runs once, across a sleep and a failure", async () => {
+      const steps = [{ step: "pay" }, { sleep: "wait", durationMs: 200 }];
+      const ticket = await add({ steps, failures: 1 });
+      const result = [{ key: `${ticket}.0.pay`, attempt: 1 }, null];
+      expect(await driver.outcome(ticket)).toEqual({ result });
+      expect(eventsOf("started", ticket).at(-1)).toMatchObject({ attempt: 2 });
+    });
+
+    test("a parent gets the counts of its batch, and a restart adds it again", async () => {
+      const batch = { batch: "send", tasks: [{}, {}, { reject }], options: { kind: "child" } };
+      const ticket = await add({ steps: [batch] });
+      const counts = { added: 3, done: 2, dead: 1, cancelled: 0, expired: 0, wasCancelled: false };
+      const id = `1.${ticket}.0.send`;
+      expect(await driver.outcome(ticket)).toEqual({ result: [{ id, ...counts }] });
+      expect(await admin("lookupBatch", id)).toEqual({ id, ...counts, open: 0, isSealed: true });
+      expect(events.filter((it) => it.batchId === id && it.kind === "child")).toHaveLength(3);
+
+      const dead = await add({ steps: [batch], reject });
+      await driver.outcome(dead);
+      const redriven = await admin("redriveMany", { ids: [dead] }, { restart: true });
+      expect(redriven).toEqual({ changed: 1, skipped: 0, isFull: false });
+      const isAddedAgain = () => events.some((it) => it.batchId === `1.${dead}.1.send`);
+      await eventually(isAddedAgain, { what: "the next generation" });
     });
   });
 }

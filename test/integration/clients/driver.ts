@@ -13,12 +13,34 @@ export interface Task {
   readonly reject?: { readonly code: string; readonly message: string; readonly details: unknown };
   /** The worker waits until it hears that the item was cancelled. */
   readonly hang?: true;
+  /** Before all else, the worker does these in order. The result is the list of their results. */
+  readonly steps?: readonly TaskStep[];
   /** Otherwise this is the result. @default null */
   readonly result?: unknown;
 }
 
+/**
+ * One call of the context. The function of a step returns `{ key, attempt }`, and a sleep has the
+ * result null. A batch adds its tasks to the driver's own Demand, and has its counts as the result,
+ * under the names of the TypeScript SDK.
+ */
+export type TaskStep =
+  | { readonly step: string }
+  | { readonly sleep: string; readonly durationMs: number }
+  | { readonly batch: string; readonly tasks: readonly Task[]; readonly options: ItemOptions };
+
+/** A call that reads or changes the driver's own Demand, under the names of the TypeScript SDK. */
+export type AdminCall =
+  | readonly ["counts" | "list" | "cancelMany" | "discardMany", filter: object]
+  | readonly ["redriveMany", filter: object, options: { readonly restart: boolean }]
+  | readonly ["lookupBatch", id: string]
+  | readonly ["pause" | "resume"];
+
 /** The options of an add, under the names of the TypeScript SDK. */
 export interface ItemOptions {
+  readonly kind?: string;
+  readonly maxAttempts?: number;
+  readonly ifExists?: "keep" | "replace";
   readonly idempotencyKey?: string;
   readonly orderingKey?: string;
   readonly fairnessKey?: string;
@@ -46,6 +68,8 @@ export interface DriverEvent {
   readonly ticket: string;
   readonly attempt?: number;
   readonly holds?: number;
+  readonly kind?: string | null | undefined;
+  readonly batchId?: string | null | undefined;
   readonly scheduledAt?: string | null | undefined;
   readonly traceparent?: string | undefined;
 }
@@ -66,5 +90,10 @@ export interface Driver {
   add(demand: string, task: Task, options: ItemOptions): Promise<Added>;
   outcome(ticket: string): Promise<Ending>;
   cancel(ticket: string): Promise<void>;
+  /**
+   * Returns the response as JSON, under the names of the TypeScript SDK. The items of a list need
+   * only `id`, `state`, `kind`, `request` and `failure`. A client without `hasJobs` lacks this.
+   */
+  admin?(...call: AdminCall): Promise<unknown>;
   close(): Promise<void>;
 }

@@ -199,7 +199,7 @@ describe("an outcome", () => {
     const unknown = { code: "UNKNOWN_TICKET" };
     await expect(demand.result(id as string)).rejects.toMatchObject(unknown);
     await expect(demand.cancel(id as string)).rejects.toMatchObject(unknown);
-    expect([link.watched, link.lookups]).toEqual([[], []]);
+    expect([link.watched, link.calls]).toEqual([[], []]);
   });
 
   test("reaches the handler without its ticket", async () => {
@@ -384,11 +384,11 @@ describe("lookups", () => {
     const { demand, link, reconnect } = open();
     const found = Promise.all(Array.from({ length: 33 }, (_, at) => demand.lookup(`t${at}`)));
     await tick();
-    expect(link.lookups.splice(0)).toHaveLength(32);
+    expect(link.calls.splice(0)).toHaveLength(32);
     await reconnect();
-    for (const { number } of link.lookups) {
+    for (const { number } of link.calls) {
       link.send({
-        case: "lookedUp",
+        case: "called",
         value: { number, kind: { case: "item", value: { state: "leased" } } },
       });
       await tick();

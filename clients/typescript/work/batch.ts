@@ -1,0 +1,287 @@
+/**
+ * The parent of a batch. sidecar/work/items/batches.ts explains the record in the children's queue.
+ *
+ * The parent is an ordinary item. Each of its attempts does this:
+ * 1. If its entry in the checkpoint has the final counts, it returns them. If it has no entry, it
+ *    saves one before the first page, so that a parent with children always has a checkpoint.
+ * 2. It looks at the record, unless the entry is new.
+ * 3. Until the record is sealed, it reads the page at the *record's* cursor, sends it with the
+ *    record's number, and saves how many pages the queue has acknowledged. It always goes on from
+ *    the record in the response, so a page that a crashed or frozen attempt has added is not
+ *    repeated.
+ * 4. If no child is open, it saves the counts, and lets the queue forget the record.
+ *
+ * Whenever it cannot go on, because children are open or their queue is full or away, it sleeps
+ * for a tenth of the time since its last page. A record with fewer pages than the entry was lost.
+ */
+import type { Add, Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { apiLimits } from "../../../sidecar/http/limits.ts";
+import { batchLimits, parseBatchId } from "../../../sidecar/work/core/batch-id.ts";
+import { pageBytes, validateBatchCall } from "../../../sidecar/work/queue/item-validation.ts";
+import { checkOptions } from "../option-types.ts";
+import type { BatchResult } from "./admin.ts";
+import { ItemError, type Refusal } from "./item-error.ts";
+import {
+  addMessage,
+  type BatchItemOptions,
+  type BatchSource,
+  itemOptionTypes,
+  validateAdd,
+} from "./item-options.ts";
+import { type BatchEntry, parse, type Steps } from "./steps.ts";
+import { startSpan } from "./tracing.ts";
+import { RejectError } from "./work-error.ts";
+
+/** The children's Demand, as a parent sees it. */
+export interface Children<Req> {
+  readonly name: string;
+  encode(request: Req): Uint8Array | Refusal;
+  /** @param options those that the program has given each item of the page. */
+  call(call: BatchCall, options: readonly BatchItemOptions[]): Promise<Batch | Refusal>;
+}
+
+/** The arguments of `WorkContext.batch`, which a program in JavaScript may get wrong. */
+export type BatchArguments = { readonly name: string } & Readonly<
+  Record<"demand" | "source" | "options", unknown>
+>;
+
+interface BatchPlan<Req> {
+  readonly name: string;
+  readonly children: Children<Req>;
+  readonly source: BatchSource<Req, never>;
+  readonly options: BatchItemOptions | ((request: Req) => BatchItemOptions);
+}
+
+const waitMs = { least: 100, most: 60_000 } as const;
+
+/** A page of an array ends before it exceeds this. One item alone may be larger. */
+const arrayPageBytes = 4 * 1024 * 1024;
+
+/** These refusals pass, so the parent sleeps. */
+const passingCodes: ReadonlySet<string> = new Set([
+  "QUEUE_FULL",
+  "STORAGE_FULL",
+  "QUEUE_AWAY",
+  "DRAINING",
+  "TOO_MANY_WAITERS",
+  "SIDECAR_UNREACHABLE",
+  "DEMAND_CLOSED",
+]);
+
+/** Every retry would get these refusals again, so the parent is dead. */
+const finalCodes = new Set(["PAYLOAD_TOO_LARGE", "INVALID_ARGUMENT", "INVALID_PAYLOAD"]);
+
+const largestLimits = { maxPayloadBytes: apiLimits.payloadBytes, maxBytes: Infinity } as const;
+
+/** A page that is being made. */
+interface Page {
+  readonly items: Add[];
+  readonly options: BatchItemOptions[];
+  readonly traceparent: string | undefined;
+  next?: string;
+}
+
+/** See `WorkContext.batch`. */
+export function runBatch(steps: Steps, given: BatchArguments): Promise<BatchResult> {
+  return steps.call(async () => {
+    const { name } = given;
+    const saved = steps.open<BatchResult>(name, "batch");
+    if (saved?.result !== undefined) return saved.result;
+    const { demand, ...rest } = given;
+    const plan: Record<keyof BatchPlan<unknown>, unknown> = {
+      ...rest,
+      children: Reflect.get(Object(demand), "asChildren"),
+    };
+    if (!isPlan(plan)) {
+      throw steps.reject(`The batch "${name}" needs a Demand, and an array or a function.`);
+    }
+    const { children, options } = plan;
+    if (typeof options !== "function") checkOptions("batch", options, itemOptionTypes);
+    const entry = saved?.batch ?? firstEntry(steps, name, children.name);
+    if (entry.demand !== children.name) {
+      throw steps.reject(
+        `The batch "${name}" was begun in the Demand ${entry.demand}, and cannot go on in ` +
+          `${children.name}. Use another name.`,
+      );
+    }
+    return new Parent(steps, plan, entry).run(saved === undefined);
+  });
+}
+
+function isPlan(plan: Record<keyof BatchPlan<unknown>, unknown>): plan is BatchPlan<unknown> {
+  const { children, source } = plan;
+  return children !== undefined && (Array.isArray(source) || typeof source === "function");
+}
+
+function firstEntry(steps: Steps, name: string, demand: string): BatchEntry {
+  const level = (parseBatchId(steps.item.batch ?? "")?.level ?? 0) + 1;
+  if (level > batchLimits.levels) {
+    throw steps.reject(
+      `The batch "${name}" would have the level ${level}, but batches nest at most ` +
+        `${batchLimits.levels} deep. Let an item further up add these items.`,
+    );
+  }
+  const id = `${level}.${steps.keyOf(name)}`;
+  return { demand, id, pages: 0, movedEpochMs: steps.nowEpochMs() };
+}
+
+/** One attempt's work on one batch. */
+class Parent<Req> {
+  readonly #steps: Steps;
+  readonly #plan: BatchPlan<Req>;
+  #entry: BatchEntry;
+  /** It is halved whenever the queue says that a page of an array can never fit. */
+  #arrayPageItems: number = batchLimits.pageItems;
+
+  constructor(steps: Steps, plan: BatchPlan<Req>, entry: BatchEntry) {
+    this.#steps = steps;
+    this.#plan = plan;
+    this.#entry = entry;
+  }
+
+  async run(isNew: boolean): Promise<BatchResult> {
+    const { name, children } = this.#plan;
+    let record: Batch | undefined;
+    if (isNew) {
+      this.#steps.beginWork();
+      await this.#update({});
+    } else {
+      record = this.#recordOf(await children.call(this.#call(), []));
+      if (record.pages > this.#entry.pages) await this.#update({ pages: record.pages });
+    }
+    while (record?.isSealed !== true) record = (await this.#addPage(record)) ?? record;
+    if (record.open > 0) throw this.#wait();
+    const { added, done, dead, cancelled, expired, wasCancelled } = record;
+    const result = { id: this.#entry.id, added, done, dead, cancelled, expired, wasCancelled };
+    await this.#steps.putResult({ name, batch: this.#entry, result });
+    // If this is lost, the queue only retains the record for longer.
+    void children.call({ ...this.#call(), isSaved: true }, []);
+    return result;
+  }
+
+  /** @returns the record after the page, or undefined if a smaller page must be tried. */
+  async #addPage(before: Batch | undefined): Promise<Batch | undefined> {
+    const { children, source } = this.#plan;
+    const { pages: number = 0, cursor } = before ?? {};
+    this.#steps.beginWork();
+    const read = typeof source === "function" ? await this.#read(source, cursor) : undefined;
+    const span = startSpan("send", children.name, undefined);
+    const page: Page = { items: [], options: [], traceparent: span?.traceparent, next: read?.next };
+    let errorCode: string | undefined = "_OTHER";
+    let response: Batch | Refusal;
+    try {
+      if (typeof source !== "function") this.#fillFromArray(page, source, cursor);
+      for (const request of read?.requests ?? []) this.#append(page, request);
+      response = await this.#send(number, page);
+      errorCode = "code" in response ? response.code : undefined;
+      if (errorCode === "PAYLOAD_TOO_LARGE" && read === undefined && page.items.length > 1) {
+        this.#arrayPageItems = Math.floor(page.items.length / 2);
+        errorCode = undefined;
+        return undefined;
+      }
+    } finally {
+      span?.end(undefined, passingCodes.has(errorCode ?? "") ? undefined : errorCode);
+    }
+    const record = this.#recordOf(response);
+    await this.#update({ pages: record.pages, movedEpochMs: this.#steps.nowEpochMs() });
+    return record;
+  }
+
+  async #read(source: Exclude<BatchSource<Req, never>, readonly Req[]>, cursor?: string) {
+    const steps = this.#steps;
+    const subject = `The source of the batch "${this.#plan.name}"`;
+    const page = await steps.enclose(() =>
+      source(cursor === undefined ? undefined : parse<never>(cursor)),
+    );
+    if (!Array.isArray(page?.requests)) {
+      throw steps.reject(`${subject} must return { requests, next }, with an array of requests.`);
+    }
+    const next = steps.stringify(`${subject} has returned a next that`, page.next ?? undefined);
+    if (next !== undefined && next === cursor) {
+      throw steps.reject(
+        `${subject} has returned its cursor as next, so it would never end. Leave out next in ` +
+          "the last page.",
+      );
+    }
+    const requests: readonly Req[] = page.requests;
+    return { requests, next };
+  }
+
+  #fillFromArray(page: Page, requests: readonly Req[], cursor = "0"): void {
+    if (!/^\d+$/.test(cursor)) {
+      const { name } = this.#plan;
+      throw this.#steps.reject(`The batch "${name}" was begun with a function. Use another name.`);
+    }
+    const first = Number(cursor);
+    let sizeBytes = 0;
+    for (const request of requests.slice(first, first + this.#arrayPageItems)) {
+      sizeBytes += pageBytes([this.#append(page, request)]);
+      if (sizeBytes <= arrayPageBytes) continue;
+      if (page.items.length > 1) page.items.pop();
+      break;
+    }
+    const end = first + page.items.length;
+    if (end < requests.length) page.next = String(end);
+  }
+
+  #append(page: Page, request: Req): Add {
+    const { children, options: given } = this.#plan;
+    const options = typeof given === "function" ? given(request) : given;
+    if (options !== given) checkOptions("batch", options, itemOptionTypes);
+    const bytes = children.encode(request);
+    if ("code" in bytes) throw this.#errorOf(bytes);
+    const refusal = validateAdd(bytes, options);
+    if (refusal !== undefined) throw this.#errorOf(refusal);
+    const add = addMessage(bytes, options);
+    add.traceparent ??= page.traceparent;
+    page.items.push(add);
+    page.options.push(options);
+    return add;
+  }
+
+  async #send(number: number, { items, next, options }: Page): Promise<Batch | Refusal> {
+    const page = { $typeName: "spillway.app.v1.BatchPage", number, items, next } as const;
+    const call = { ...this.#call(), page };
+    // A page that exceeds one message would end the stream for all its items.
+    const invalid = validateBatchCall(call, largestLimits, this.#steps.nowEpochMs());
+    if (invalid !== undefined) return { code: invalid.code, message: invalid.detail };
+    return this.#plan.children.call(call, options);
+  }
+
+  #recordOf(response: Batch | Refusal): Batch {
+    if ("code" in response) throw this.#errorOf(response);
+    const { pages, demand } = this.#entry;
+    if (response.pages >= pages) return response;
+    throw new RejectError(
+      "BATCH_LOST",
+      `The Demand ${demand} has ${response.pages} of the ${pages} pages that it had accepted for ` +
+        `the batch "${this.#plan.name}", so nobody knows which of its items have run. Redrive ` +
+        "the parent with restart to add all of them again.",
+    );
+  }
+
+  #errorOf(refusal: Refusal): Error {
+    const { code } = refusal;
+    if (passingCodes.has(code)) return this.#wait();
+    const advice = code === "UNKNOWN_DEMAND" ? " The Demand must select the parent's pods." : "";
+    const message = `The batch "${this.#plan.name}" was refused. ${refusal.message}${advice}`;
+    if (finalCodes.has(code)) return this.#steps.reject(message, code);
+    return new ItemError({ code, message });
+  }
+
+  #wait(): Error {
+    const nowEpochMs = this.#steps.nowEpochMs();
+    const tenthMs = (nowEpochMs - this.#entry.movedEpochMs) / 10;
+    const delayMs = Math.min(Math.max(tenthMs, waitMs.least), waitMs.most);
+    return this.#steps.waitUntil(nowEpochMs + delayMs);
+  }
+
+  #update(change: Partial<BatchEntry>): Promise<void> {
+    this.#entry = { ...this.#entry, ...change };
+    return this.#steps.put({ name: this.#plan.name, batch: this.#entry });
+  }
+
+  #call(): BatchCall {
+    return { $typeName: "spillway.app.v1.BatchCall", id: this.#entry.id, isSaved: false };
+  }
+}

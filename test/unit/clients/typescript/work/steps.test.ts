@@ -1,0 +1,379 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { describe, expect, test } from "vitest";
+import {
+  Capability,
+  InterruptedError,
+  RejectError,
+  RetryableError,
+  type WorkContext,
+  type WorkerOptions,
+} from "../../../../../clients/typescript/index.ts";
+import { type FakeCapabilityEndpoint, FakeHost } from "../../../../support/fake-work-backend.ts";
+import { testApp } from "../../../../support/test-app.ts";
+
+const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
+
+type Job = (job: WorkContext) => unknown;
+
+/** Adds one item to the real engine, and runs what is due. */
+async function start(work: Job, options: WorkerOptions<unknown, unknown> = {}, maxAttempts = 3) {
+  const app = await testApp();
+  const jobs = app.demand("jobs");
+  const deliveries: number[] = [];
+  app.worker("jobs", (_request, job) => (deliveries.push(app.elapsedMs()), work(job)), options);
+  const { id } = await jobs.add(null, { maxAttempts });
+  await app.environment.runDue();
+  return { ...app, jobs, id, deliveries, status: () => jobs.lookup(id) };
+}
+
+/** Delivers one item through a stream whose responses the test sends. */
+async function deliver(work: Job, checkpoint?: string) {
+  const host = new FakeHost();
+  const capability = host.run(() => new Capability("jobs", (_request, job) => work(job)));
+  const link = host.capabilityEndpoints[0] as FakeCapabilityEndpoint;
+  const fields = checkpoint === undefined ? {} : { checkpoint: Buffer.from(checkpoint) };
+  const delivery = await link.deliver(Buffer.from("null"), fields);
+  const quiet = async () => void (await nextTurn(), await nextTurn(), await nextTurn());
+  await quiet();
+  const confirm = (refusal?: { code: string; retryAfterMs?: number }) => {
+    link.send({ case: "saved", value: { delivery, refusal } });
+    return quiet();
+  };
+  const saves = () => link.saves.map((it) => JSON.parse(Buffer.from(it.checkpoint).toString()));
+  return { host, capability, link, delivery, quiet, confirm, saves };
+}
+
+const later = () => new RetryableError("NOT_YET", "Try again.", { delayMs: 1_000 });
+const resultOf = (result: unknown) => ({ state: "done", outcome: { result } });
+
+describe("a step", () => {
+  test("runs once, and gives each attempt its result as it is after JSON", async () => {
+    const [keys, seen]: [string[], unknown[]] = [[], []];
+    const { environment, id } = await start(async ({ step, attempt }) => {
+      const made = await step("make", (key) => (keys.push(key), { at: new Date(0), list: [1] }));
+      seen.push(structuredClone(made));
+      made.list.push(2);
+      seen.push(await step("nothing", () => undefined));
+      if (attempt === 1) throw later();
+    });
+    await environment.advance(minuteMs);
+    const made = { at: "1970-01-01T00:00:00.000Z", list: [1] };
+    expect(seen).toEqual([made, undefined, made, undefined]);
+    expect(keys).toEqual([`${id}.0.make`]);
+  });
+
+  test("is found by its name, so a release may add and reorder steps", async () => {
+    const ran: string[] = [];
+    const { environment } = await start(async ({ step, attempt }) => {
+      const names = attempt === 1 ? ["a", "b"] : ["new", "b", "a"];
+      for (const name of names) expect(await step(name, () => (ran.push(name), name))).toBe(name);
+      if (attempt === 1) throw later();
+    });
+    await environment.advance(minuteMs);
+    expect(ran).toEqual(["a", "b", "new"]);
+  });
+
+  test("is kept by a redrive, and runs with a new key after a restart", async () => {
+    const keys: string[] = [];
+    const { environment, jobs, id } = await start(async ({ step }) => {
+      await step("pay", (key) => keys.push(key));
+      throw new RejectError("NO", "No.");
+    });
+    for (const restart of [false, true]) {
+      expect(await jobs.redriveMany({ ids: [id] }, { restart })).toMatchObject({ changed: 1 });
+      await environment.runDue();
+    }
+    expect(keys).toEqual([`${id}.0.pay`, `${id}.1.pay`]);
+  });
+
+  test("restarts the count of failures, but not if only one attempt is allowed", async () => {
+    for (const [maxAttempts, state] of [
+      [2, "done"],
+      [1, "dead"],
+    ] as const) {
+      const work: Job = async ({ step, attempt }) => {
+        await step(`step ${attempt}`, () => 1);
+        if (attempt < 6) throw later();
+      };
+      const { environment, status } = await start(work, {}, maxAttempts);
+      await environment.advance(minuteMs);
+      expect((await status())?.state).toBe(state);
+    }
+  });
+
+  test("does not run again when a test crashes its worker after it", async () => {
+    const { environment, demand, worker, warnings } = await testApp();
+    const ran: string[] = [];
+    worker("jobs", async (_request, { step, attempt }) => {
+      await step("a", () => ran.push(`a${attempt}`)).catch(() => undefined);
+      await step("b", () => ran.push(`b${attempt}`));
+    });
+    const [crash, misspelt] = [environment.crashAfterStep("a"), environment.crashAfterStep("c")];
+    await demand("jobs").add(null);
+    await environment.advance(hourMs);
+    expect([ran, warnings]).toEqual([["a1", "b2"], []]);
+    expect([crash.hasHappened, misspelt.hasHappened]).toEqual([true, false]);
+  });
+
+  test("keeps its item from being replaced by its unique key", async () => {
+    const { environment, demand, worker } = await testApp();
+    worker("jobs", (_request, job) => job.sleep("wait", hourMs));
+    const jobs = demand("jobs");
+    const first = await jobs.add(1, { uniqueKey: "report" });
+    await environment.runDue();
+    expect((await jobs.add(2, { uniqueKey: "report" })).id).not.toBe(first.id);
+  });
+});
+
+test("a cursor lets a loop go on where its last attempt has stopped", async () => {
+  const done: number[] = [];
+  const { environment } = await start(async (job) => {
+    for (let at = Number(job.cursor ?? 0); at < 4; at = Number(job.cursor)) {
+      if (at === 2 && job.attempt === 1) throw later();
+      done.push(at);
+      await job.save(at + 1);
+    }
+  });
+  await environment.advance(minuteMs);
+  expect(done).toEqual([0, 1, 2, 3]);
+});
+
+describe("a mistake makes the item dead at once, although the program catches it", () => {
+  const one = () => 1;
+  test.each<[string, Job, string?]>([
+    ["an empty name", ({ step }) => step("", one)],
+    ["a long name", ({ sleep }) => sleep("n".repeat(65), 1)],
+    ["a name that is not ASCII", ({ step }) => step("é", one)],
+    ["a name that is used twice", ({ step }) => Promise.all([step("a", one), step("a", one)])],
+    ["a bigint as a result", ({ step }) => step("a", () => 1n)],
+    ["a function as a cursor", ({ save }) => save(one)],
+    ["a sleep in a step", ({ step, sleep }) => step("a", () => sleep("b", 1))],
+    ["a negative sleep", ({ sleep }) => sleep("a", -1)],
+    ["a sleep of NaN", ({ sleep }) => sleep("a", NaN)],
+    ["a sleep of 367 days", ({ sleep }) => sleep("a", 367 * dayMs)],
+    ["a large result", ({ step }) => step("a", () => "é".repeat(32_768)), "PAYLOAD_TOO_LARGE"],
+  ])("%s", async (_what, work, code = "INVALID_STEP") => {
+    const { status, warnings } = await start(async (job) => {
+      await Promise.allSettled([work(job)]);
+      return "ignored";
+    });
+    expect(await status()).toMatchObject({ state: "dead", outcome: { error: { code } } });
+    expect(warnings).toEqual([]);
+  });
+
+  test.each([
+    ["a name that was saved as another sort", '{"steps":[{"name":"a","untilEpochMs":1}]}'],
+    ["a checkpoint that is not JSON", "page 7"],
+    ["a checkpoint of another form", '{"steps":[null]}'],
+  ])("%s", async (_what, checkpoint) => {
+    const { link } = await deliver(({ step }) => step("a", one).catch(one), checkpoint);
+    expect(link.settled).toMatchObject([{ case: "reject", value: { code: "INVALID_STEP" } }]);
+  });
+
+  test("but a foreign checkpoint does not harm a function that uses none of this", async () => {
+    const { link } = await deliver(one, "page 7");
+    expect([link.settled, link.saves]).toMatchObject([[{ case: "complete" }], []]);
+  });
+});
+
+describe("a sleep", () => {
+  test("frees the slot, counts no attempt, and keeps the ordering key", async () => {
+    const { environment, demand, worker, elapsedMs, warnings } = await testApp();
+    const ended: unknown[] = [];
+    worker<string>("jobs", async (name, job) => {
+      if (name === "sleeper") await job.sleep("wait", hourMs);
+      ended.push([name, elapsedMs(), job.attempt]);
+    });
+    const jobs = demand("jobs");
+    await jobs.addMany(["sleeper", "behind"], { orderingKey: "key", maxAttempts: 1 });
+    await jobs.add("other");
+    await environment.advance(2 * hourMs);
+    expect(ended).toEqual([
+      ["other", 0, 1],
+      ["sleeper", hourMs, 1],
+      ["behind", hourMs, 1],
+    ]);
+    expect(warnings).toEqual([]);
+  });
+
+  test("of more than 7 days is taken in parts, and one of 0 ms returns at once", async () => {
+    const { link, confirm } = await deliver(async ({ sleep }) => {
+      await sleep("none", 0);
+      await sleep("long", 30 * dayMs);
+    });
+    await confirm();
+    await confirm();
+    const value = { delayMs: 7 * dayMs, hasOnlyLooked: false };
+    expect(link.settled).toMatchObject([{ case: "sleep", value }]);
+  });
+
+  test("keeps its end if the item is woken early, and that attempt has only looked", async () => {
+    const steps = [
+      { name: "a", result: 1 },
+      { name: "b", untilEpochMs: 9e12 },
+    ];
+    const work: Job = async ({ step, sleep }) => sleep("b", await step("a", () => 2));
+    const { link } = await deliver(work, JSON.stringify({ steps }));
+    expect(link.saves).toEqual([]);
+    expect(link.settled).toMatchObject([{ case: "sleep", value: { hasOnlyLooked: true } }]);
+  });
+
+  test("is undone neither by a catch nor by a middleware", async () => {
+    const [caught, ran]: [unknown[], number[]] = [[], []];
+    const work: Job = async ({ sleep, step }) => {
+      await sleep("wait", hourMs).catch((error) => caught.push(error));
+      await step("after", () => ran.push(1)).catch((error) => caught.push(error));
+      if (caught.length > 0 && ran.length === 0) throw new Error("This is ignored.");
+      return "late";
+    };
+    const app = await start(work, {
+      middleware: (_item, _job, next) => next().catch(() => "early"),
+    });
+    expect(caught).toEqual([expect.any(InterruptedError), caught[0]]);
+    expect([(await app.status())?.state, ran]).toEqual(["delayed", []]);
+    await app.environment.advance(hourMs);
+    expect(await app.status()).toMatchObject(resultOf("late"));
+  });
+
+  test("counts although the program has not awaited it, and no rejection is unhandled", async () => {
+    const { environment, deliveries } = await start(({ sleep }) => void sleep("wait", hourMs));
+    await environment.advance(2 * hourMs);
+    expect(deliveries).toEqual([0, hourMs]);
+  });
+
+  test("waits for the steps beside it, and the earliest of several counts", async () => {
+    const ran: string[] = [];
+    const { environment, deliveries, status } = await start(({ sleep, step }) => {
+      const slow = (name: string) =>
+        step(name, async () => {
+          for (let turn = 0; turn < 20; turn++) await nextTurn();
+          return ran.push(name);
+        });
+      const chain = async () => [await slow("first"), await slow("second")];
+      return Promise.all([sleep("long", hourMs), sleep("short", minuteMs), chain()]);
+    });
+    expect(ran).toEqual(["first", "second"]);
+    await environment.advance(hourMs);
+    expect(deliveries).toEqual([0, minuteMs, hourMs]);
+    expect(await status()).toMatchObject(resultOf([null, null, [1, 2]]));
+  });
+
+  test("does not hide the failure of a step beside it", async () => {
+    const { status } = await start(({ sleep, step }) =>
+      Promise.all([sleep("wait", hourMs), step("fail", () => Promise.reject(later()))]),
+    );
+    expect(await status()).toMatchObject({ state: "delayed", failedAttempts: 1 });
+  });
+});
+
+describe("saves", () => {
+  test("go one at a time, are shared by concurrent steps, and come before their results", async () => {
+    const resolved: string[] = [];
+    const third = Promise.withResolvers<number>();
+    const { saves, confirm, quiet, link } = await deliver(({ step, save }) => {
+      const run = (name: string, value: unknown) =>
+        step(name, () => value).then(() => resolved.push(name));
+      const last = third.promise.then(() => save({ at: 7 }));
+      return Promise.all([run("a", 1), run("b", undefined), run("c", third.promise), last]);
+    });
+    third.resolve(3);
+    await quiet();
+    const steps = [{ name: "a", result: 1 }, { name: "b" }];
+    expect([saves(), resolved]).toEqual([[{ steps }], []]);
+    await confirm();
+    expect(saves()[1]).toEqual({ cursor: { at: 7 }, steps: [...steps, { name: "c", result: 3 }] });
+    expect([resolved, link.settled]).toEqual([["a", "b"], []]);
+    await confirm();
+    expect(link.settled).toMatchObject([{ case: "complete" }]);
+  });
+
+  test("are awaited by the settlement, and none follows it", async () => {
+    let job: WorkContext | undefined;
+    const { link, confirm } = await deliver((it) => void (job = it).save(1));
+    expect(link.settled).toEqual([]);
+    await confirm();
+    await expect(job?.save(2)).rejects.toThrow(InterruptedError);
+    expect([link.settled.length, link.saves.length]).toEqual([1, 1]);
+  });
+
+  test.each([
+    ["QUEUE_FULL", { case: "sleep", value: { delayMs: 5_000 } }],
+    ["STALE_LEASE", { case: "release" }],
+  ])("end the attempt without a failure if they get %s", async (code, settlement) => {
+    const ran: string[] = [];
+    const { link, confirm, host } = await deliver(async ({ step }) => {
+      await step("a", () => ran.push("a")).catch(() => undefined);
+      await step("b", () => ran.push("b"));
+    });
+    await confirm({ code, retryAfterMs: 5_000 });
+    expect([link.settled, ran, host.warnings]).toMatchObject([[settlement], ["a"], []]);
+  });
+
+  test("do not outlast their stream, and the slot is free again", async () => {
+    const errors: unknown[] = [];
+    const { link, quiet } = await deliver(({ save }) => save(1).catch((it) => errors.push(it)));
+    link.disconnect();
+    await quiet();
+    expect(errors).toEqual([expect.any(InterruptedError)]);
+  });
+
+  test("stop at a cancellation, and no further step starts", async () => {
+    const [ran, pause] = [[] as string[], Promise.withResolvers<void>()];
+    const { link, delivery, quiet } = await deliver(async ({ step }) => {
+      await pause.promise;
+      await step("a", () => ran.push("a"));
+    });
+    link.send({ case: "cancellation", value: { delivery, reason: "Cancelled." } });
+    pause.resolve();
+    await quiet();
+    expect([link.settled, ran]).toMatchObject([[{ case: "release" }], []]);
+  });
+});
+
+describe("a closing worker repeats nothing", () => {
+  /** Each job closes its own worker, once, while it works. */
+  async function rollOut(work: (job: WorkContext, note: (what: string) => void) => unknown) {
+    const { environment, demand, worker } = await testApp();
+    const ran: string[] = [];
+    let closed: Promise<void> | undefined;
+    const old = worker("jobs", (_request, job) =>
+      work(job, (what) => void (ran.push(`old ${what}`), (closed ??= old.close()))),
+    );
+    const jobs = demand("jobs");
+    const { id } = await jobs.add(null, { maxAttempts: 1 });
+    await environment.runDue();
+    await closed;
+    worker("jobs", (_request, job) => work(job, (what) => void ran.push(`new ${what}`)));
+    await environment.advance(1_000);
+    expect(await jobs.lookup(id)).toMatchObject({ state: "done", attempts: 1 });
+    return ran;
+  }
+
+  test("because it gives the item back at its next step", async () => {
+    const ran = await rollOut(async ({ step }, note) => {
+      for (const name of ["a", "b"]) await step(name, () => note(name));
+    });
+    expect(ran).toEqual(["old a", "new b"]);
+  });
+
+  test("because it finishes the steps that run, with the steps inside them", async () => {
+    const ran = await rollOut(({ step }, note) => {
+      const slow = step("slow", async () => {
+        for (let turn = 0; turn < 30; turn++) await nextTurn();
+        await step("inner", () => note("inner"));
+      });
+      return Promise.all([slow, step("a", () => note("a")).then(() => step("b", () => note("b")))]);
+    });
+    expect(ran).toEqual(["old a", "old inner", "new b"]);
+  });
+
+  test("because it gives the item back after its next cursor", async () => {
+    const ran = await rollOut(async (job, note) => {
+      for (let at = Number(job.cursor ?? 0); at < 2; at++) {
+        note(String(at));
+        await job.save(at + 1);
+      }
+    });
+    expect(ran).toEqual(["old 0", "new 1"]);
+  });
+});
