@@ -302,7 +302,8 @@ export class DemandHost implements ChannelHandler {
 
   /** See `Demands.batch`. */
   batch(batch: BatchCall, contractTag = contractTagOf(this.contract.work)): Promise<Result<Batch>> {
-    if (this.table !== undefined) return this.table.batch(batch);
+    const refusal = this.#removedUntilMs === Infinity ? undefined : removedDemand(this.name);
+    if (this.table !== undefined) return this.table.batch(batch, contractTag, refusal);
     return this.#call(
       (call) => ({ type: "batch", call, batch, contractTag }),
       (reply) => (reply.kind === "batch" ? reply.batch : undefined),

@@ -154,7 +154,8 @@ export class Demands {
     if (!/^\d{1,15}$/.test(cursor)) return refused(invalidCursor);
     const page = { limit: Math.min(limit, apiLimits.pageItems), after: Number(cursor) };
     if (host.table !== undefined) {
-      const rows = await listRows(host, host.table, filter, page);
+      const nowMs = () => this.#components.clock.nowMs();
+      const rows = await listRows(host, host.table, filter, { ...page, nowMs });
       return rows.ok ? { ok: true, value: truncatePage(rows.value) } : rows;
     }
     const found = host.queue.list(filter, page, this.#components.clock.nowMs());

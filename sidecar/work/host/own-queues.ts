@@ -112,17 +112,18 @@ export class OwnQueues implements OwnQueueService {
     return next === undefined ? entries : [...entries, entryOf(next)];
   }
 
-  /** A table knows states, keys and codes. The other fields are tested on its rows. */
+  /** A table knows the filter and the keys. Workers and texts are tested on its rows. */
   async #searchTables(
     hosts: readonly DemandHost[],
     search: ItemSearch,
     after: number,
   ): Promise<Result<SourceEntry[]>> {
     const limit = (search.worker ?? search.search) === undefined ? search.limit : maxTestedRows;
-    const query = { ...search, after, isDescending: true, limit: limit + 1 };
+    const filter = { ...search, isDescending: true } as const;
+    const range = { after: 0, through: after - 1 };
     const found: { readonly host: DemandHost; readonly id: number }[] = [];
     for (const host of hosts) {
-      const ids = await host.table?.find((upkeep) => upkeep.list(query));
+      const ids = await host.table?.find((upkeep) => upkeep.list(filter, range, limit + 1));
       if (ids?.ok === false) return ids;
       found.push(...(ids?.value ?? []).map((id) => ({ host, id })));
     }

@@ -1,22 +1,110 @@
-/** The lists and bulk changes of a queue in a table. The table selects, the engine acts. */
+/**
+ * The lists and bulk changes of a queue in a table. The table selects, and the engine acts. It tests
+ * the filter again, because an item may have changed since. Cursors are ids of rows.
+ */
+import { apiLimits } from "../../http/limits.ts";
 import type { Result } from "../../refusals/refusal.ts";
+import { type ItemInfo, itemStates } from "../core/item.ts";
+import { invalidCursor, refused } from "../core/refusal.ts";
+import { noItems } from "../items/kinds.ts";
+import type { RowFilter } from "../postgres/index.ts";
+import { batchToSeal, maxChangedItems, parseBulkCursor } from "../queue/item-changes.ts";
+import { listedBytes } from "../service/item-pages.ts";
 import type { Bulk, BulkResult, ItemFilter, ItemsPage } from "../service/work-service.ts";
+import { rowIdOf, type Visited } from "../window/index.ts";
 import type { DemandHost } from "./demand-host.ts";
 import type { TableHost } from "./table-host.ts";
 
-export function listRows(
-  _host: DemandHost,
-  _table: TableHost,
-  _filter: ItemFilter,
-  _page: { limit: number; after: number },
+/** The sequences of earlier terms may be anywhere. With a cursor, the engine also seals no batch. */
+const allSequences = "0.999999999999999";
+
+/** No statement tests as many rows. */
+const maxCountedRows = 2 ** 30;
+
+/** One page of items. Its `sequence` is the id of an item's row. */
+export async function listRows(
+  host: DemandHost,
+  table: TableHost,
+  filter: ItemFilter,
+  page: { limit: number; after: number; nowMs: () => number },
 ): Promise<Result<ItemsPage>> {
-  throw new Error("TO BE BUILT");
+  const items: ItemInfo[] = [];
+  const { limit } = page;
+  let [after, bytes] = [page.after, 0];
+  for (;;) {
+    const range = { after };
+    const found = await table.find((upkeep) => upkeep.list(filter, range, limit + 1));
+    if (!found.ok) return found;
+    const ids = found.value.slice(0, limit);
+    let visited = 0;
+    // The payloads of a whole page could exceed the memory.
+    while (visited < ids.length && bytes <= apiLimits.pageResultBytes) {
+      const result = await table.visitFirst(ids.slice(visited), (sequences) => {
+        visited += sequences.length;
+        const own = narrowed(host, filter, sequences);
+        return { ok: true, value: host.queue.list(own, { limit, after: 0 }, page.nowMs()).items };
+      });
+      if (!result.ok) return result;
+      items.push(...result.value.map((it) => ({ ...it, sequence: rowIdOf(it.ticket) ?? 0 })));
+      bytes += result.value.reduce((sum, it) => sum + listedBytes(it), 0);
+    }
+    const more = visited < found.value.length;
+    items.sort((one, other) => one.sequence - other.sequence);
+    // An empty page has no cursor, and so would end the list.
+    if (items.length > 0 || !more) return { ok: true, value: { items, more } };
+    after = ids.at(-1) ?? after;
+  }
 }
 
-export function bulkOfRows(
-  _host: DemandHost,
-  _table: TableHost,
-  _bulk: Bulk,
+/** Counts or changes one slice. */
+export async function bulkOfRows(
+  host: DemandHost,
+  table: TableHost,
+  bulk: Bulk,
 ): Promise<Result<BulkResult>> {
-  throw new Error("TO BE BUILT");
+  const { action, filter, restart, limit = Infinity, cursor } = bulk;
+  const [after, through] = cursor === undefined ? [0] : (parseBulkCursor(cursor) ?? []);
+  if (after === undefined) return refused(invalidCursor);
+  const most = Math.min(limit, action === "count" ? maxCountedRows : maxChangedItems);
+  const found = await table.find(async (upkeep) => {
+    // The slices must cover every page that has come before the seal.
+    const sealed = batchToSeal(bulk);
+    if (sealed !== undefined) await upkeep.cancelBatch(sealed);
+    return upkeep.find(rowFilterOf(bulk), { after, through }, most);
+  });
+  if (!found.ok) return found;
+  const { ids, last, counts: rows } = found.value;
+  const next = last === null ? undefined : `${String(last)}.${String(found.value.through)}`;
+  const slice = { counts: noItems(), skipped: 0, isFull: false, next };
+  if (action === "count") {
+    for (const state of itemStates) slice.counts[state] = rows[state] ?? 0;
+    slice.counts.ready += rows.blocked ?? 0;
+  }
+  if (ids.length === 0) return { ok: true, value: slice };
+  return table.visit(ids, async (sequences) => {
+    const own = narrowed(host, filter, sequences);
+    const result = await host.bulk({ action, filter: own, restart, cursor: allSequences });
+    if (!result.ok) return result;
+    for (const state of itemStates) slice.counts[state] += result.value.counts[state];
+    slice.isFull ||= result.value.isFull;
+    return { ok: true, value: slice };
+  });
+}
+
+/** Selects only the rows that the action can change. */
+function rowFilterOf({ action, filter }: Bulk): RowFilter {
+  if (action === "count") return { ...filter, isCount: true };
+  if (action === "cancel") return { ...filter, states: ["ready", "delayed", "leased"] };
+  return filter.state === "delayed"
+    ? { ...filter, isRetry: true }
+    : { ...filter, states: ["dead"] };
+}
+
+/** Limits a filter to the rows of a visit. The table has checked the secrets of its own tickets. */
+function narrowed(
+  { queue }: DemandHost,
+  filter: ItemFilter,
+  sequences: NonNullable<Visited["sequences"]>,
+): ItemFilter {
+  return { ...filter, tickets: sequences.flatMap((it = 0) => queue.item(it)?.ticket ?? []) };
 }

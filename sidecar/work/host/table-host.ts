@@ -1,19 +1,29 @@
 /**
  * The part of a `DemandHost` for a queue whose items are rows. It runs the statements of its
- * `WindowPod`, inserts adds, and has the upkeep of the table while the pod is the primary.
+ * `WindowPod`, inserts adds and pages, and has the upkeep of the table while the pod is the primary.
  * ../window/window.ts explains the protocol.
  */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { payloadFromJson, redactedDetail } from "../../http/bodies/payload.ts";
 import { type Refusal, refusal, type Result } from "../../refusals/refusal.ts";
-import type { DemandReport } from "../../reports/demand-report.ts";
+import type { DemandReport, ItemCounts } from "../../reports/demand-report.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import { refused, type WorkRefusal } from "../core/refusal.ts";
 import type { DemandSnapshot, QueueTally } from "../core/snapshot.ts";
 import { Tickets } from "../core/ticket.ts";
-import { type Added, Adds, DatabaseError, DemandTable, Upkeep } from "../postgres/index.ts";
+import { kindLimits, noItems } from "../items/kinds.ts";
+import {
+  type Added,
+  Adds,
+  BatchCalls,
+  DatabaseError,
+  type LabelCounts,
+  type RowCounts,
+  DemandTable,
+  Upkeep,
+} from "../postgres/index.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
-import { validateItem, validateRowOptions } from "../queue/item-validation.ts";
+import { validateBatchCall, validateItem, validateRowOptions } from "../queue/item-validation.ts";
 import type { AddOptions } from "../service/work-service.ts";
 import {
   maxWatches,
@@ -41,6 +51,9 @@ export interface TableHostParts {
 /** It gets the sequences of some rows, in their order. A row that does not exist has none. */
 type Visit<T> = (sequences: NonNullable<Visited["sequences"]>) => Result<T> | Promise<Result<T>>;
 
+type TableFields = "counts" | "failing" | "database" | "kinds" | "stalledBatches";
+type KindReport = NonNullable<DemandReport["kinds"]>[number];
+
 /** The refusal for a ticket without a row. */
 export const noRow: Refusal = {
   code: "UNKNOWN_TICKET",
@@ -55,6 +68,7 @@ export class TableHost {
   readonly #parts: TableHostParts;
   readonly #table: DemandTable;
   readonly #adds: Adds;
+  readonly #batches: BatchCalls;
   readonly #visits = new Map<number, (sequences: Visited["sequences"]) => void>();
   #lastVisit = 0;
   #addedItems = 0;
@@ -76,6 +90,7 @@ export class TableHost {
       deadlineMs: () => options().queue.deadlineMs,
     });
     this.#adds = new Adds(this.#table, components);
+    this.#batches = new BatchCalls(this.#table, clock);
     this.pod = new WindowPod({
       self,
       random,
@@ -132,8 +147,24 @@ export class TableHost {
     return added;
   }
 
-  batch(_call: BatchCall): Promise<Result<Batch>> {
-    throw new Error("TO BE BUILT");
+  /** @param closed why no page may be added. */
+  async batch(call: BatchCall, contractTag: number, closed?: WorkRefusal): Promise<Result<Batch>> {
+    const { queue } = windowOptions(this.#parts.prepared().options);
+    const nowEpochMs = this.#components.wallClock.nowEpochMs();
+    const [{ page }, look] = [call, { ...call, page: undefined }];
+    const invalid = validateBatchCall(look, queue, nowEpochMs);
+    if (invalid !== undefined) return refused(invalid);
+    const problem = validateBatchCall(call, queue, nowEpochMs) ?? closed;
+    const result = await this.#batches.call(problem === undefined ? call : look, contractTag);
+    if (!result.ok || page === undefined) return result;
+    if (problem !== undefined) {
+      // A repeat gets the record, whatever has become of its items or of the limits.
+      const isNext = page.number === result.value.pages && !result.value.isSealed;
+      return isNext ? refused(problem) : result;
+    }
+    this.upkeep?.changed();
+    this.#parts.later({ type: "added" });
+    return result;
   }
 
   /** @returns false if this pod awaits too many outcomes. */
@@ -201,24 +232,20 @@ export class TableHost {
     const { clock, timers } = this.#components;
     const options = () => this.#parts.prepared().options;
     const blockedKeys = () => queue?.paging.blockedKeys() ?? [];
-    const upkeep = queue && new Upkeep(this.#table, { clock, timers, options, blockedKeys });
+    const kinds = () => queue?.report(clock.nowMs()).kinds?.map(({ name }) => name) ?? [];
+    const upkeep = queue && new Upkeep(this.#table, { clock, timers, options, blockedKeys, kinds });
     this.#served = queue && upkeep && { queue, upkeep };
   }
 
-  /** The items of the whole table, as of the last counts. The window's numbers are newer. */
-  #counts(own: DemandReport["counts"]): DemandReport["counts"] {
-    const { waiting, ended } = this.upkeep ?? {};
-    const { done, dead, cancelled, expired } = ended?.counts ?? own;
-    const { ready = 0, blocked = 0, delayed = 0 } = waiting?.counts ?? {};
-    const open = { ready: Math.max(ready + blocked, own.ready), leased: own.leased };
-    return { ...open, delayed: Math.max(delayed, own.delayed), done, dead, cancelled, expired };
-  }
-
   /** What replaces the numbers of the window in its report. */
-  report(own: DemandReport): Pick<DemandReport, "counts" | "failing" | "database"> {
+  report(own: DemandReport): Pick<DemandReport, TableFields> {
     const nowMs = this.#components.clock.nowMs();
     const { queue, upkeep } = this.#served ?? {};
-    const counts = this.#counts(own.counts);
+    const rows = { ...upkeep?.waiting?.counts, ...(upkeep?.ended?.counts ?? endedOf(own.counts)) };
+    const counts = countsOf(own.counts, rows);
+    const labels = upkeep?.labels?.counts;
+    const kinds = labels === undefined ? [] : kindsOf(own.kinds ?? [], labels.kinds);
+    const stalledBatches = own.paused ? [] : (labels?.stalledBatches ?? []);
     const retries = new Map(upkeep?.groupsOf("delayed").map(({ code, count }) => [code, count]));
     const pendingItems = counts.ready + counts.delayed + counts.leased;
     const countedAtMs = Math.min(upkeep?.waiting?.atMs ?? NaN, upkeep?.ended?.atMs ?? NaN);
@@ -228,23 +255,30 @@ export class TableHost {
       queueId: this.pod.term?.queueId,
       countsAgeSeconds: Number.isNaN(countedAtMs) ? undefined : (nowMs - countedAtMs) / 1_000,
     };
-    return { counts, failing: queue?.paging.failing(pendingItems, retries, nowMs), database };
+    return {
+      counts,
+      failing: queue?.paging.failing(pendingItems, retries, nowMs),
+      database,
+      ...(kinds.length > 0 && { kinds }),
+      ...(stalledBatches.length > 0 && { stalledBatches }),
+    };
   }
 
   /** The same for a snapshot. Only the window knows how many items the limits allow. */
   snapshot(own: DemandSnapshot): DemandSnapshot {
     const report = this.report(own);
     const { ready, delayed, leased } = report.counts;
-    const { maxRunning, rateLimit, paused } = this.#parts.prepared().options;
-    const isLimited = paused || (maxRunning ?? rateLimit) !== undefined;
+    const { maxRunning, rateLimit } = this.#parts.prepared().options;
+    const isLimited = own.paused || (maxRunning ?? rateLimit) !== undefined;
     const freeRows = isLimited ? 0 : (this.upkeep?.waiting?.counts.free ?? 0);
     const runnable = Math.max(freeRows, own.counts.ready - own.blockedItems);
+    const added = this.#addedItems + this.#batches.addedItems;
     return {
       ...own,
       ...report,
       pendingItems: ready + delayed + leased,
       blockedItems: ready - runnable,
-      totals: { ...own.totals, added: own.totals.added + this.#addedItems },
+      totals: { ...own.totals, added: own.totals.added + added },
     };
   }
 
@@ -289,4 +323,33 @@ export class TableHost {
       `${String(maxWatches)} are allowed. Add items without waiting for them, or try again later.`;
     return { code: "TOO_MANY_WAITERS", detail, bound: maxWatches, value, retryAfterMs: 1_000 };
   }
+}
+
+function endedOf({ done, dead, cancelled, expired }: ItemCounts): RowCounts {
+  return { done, dead, cancelled, expired };
+}
+
+/** The items of the table, as of its last counts. The window's own numbers are newer. */
+function countsOf(own: ItemCounts, rows: RowCounts): ItemCounts {
+  const { ready = 0, blocked = 0, delayed = 0 } = rows;
+  const { done = 0, dead = 0, cancelled = 0, expired = 0 } = rows;
+  const open = { ready: Math.max(ready + blocked, own.ready), leased: own.leased };
+  return { ...open, delayed: Math.max(delayed, own.delayed), done, dead, cancelled, expired };
+}
+
+/** The kinds of the engine keep their names, because only it counts their attempts. */
+function kindsOf(own: readonly KindReport[], counted: LabelCounts["kinds"]): KindReport[] {
+  const kinds = new Map(own.map((it) => [it.name, it]));
+  const byName = Map.groupBy(counted, ({ name: kind }) => {
+    const hasRoom = kind !== null && (kinds.has(kind) || kinds.size < kindLimits.counted);
+    const name = hasRoom ? kind : kindLimits.rest;
+    if (!kinds.has(name))
+      kinds.set(name, { name, counts: noItems(), doneItems: 0, failedAttempts: 0 });
+    return name;
+  });
+  return [...kinds.values()].map((kind) => {
+    const rows = { ...noItems(), blocked: 0 };
+    for (const { state, count } of byName.get(kind.name) ?? []) rows[state] += count;
+    return { ...kind, counts: countsOf(kind.counts ?? noItems(), rows) };
+  });
 }

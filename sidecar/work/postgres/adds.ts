@@ -26,7 +26,7 @@ export interface RowAdd {
   readonly options: AddOptions;
   readonly contractTag: number;
   /** Only with an idempotency key. */
-  readonly digest: string | undefined;
+  readonly digest?: string | undefined;
 }
 
 interface PendingAdd extends RowAdd {
@@ -140,7 +140,7 @@ export class Adds {
       isSent = true;
       const rows = await table.database.adds.query<Inserted>(
         "select * from spillway.add_all($1, $2, $3, $4)",
-        [id, describe(batch), requests, isCareful],
+        [id, describeAdds(batch), requests, isCareful],
       );
       for (const [index, add] of batch.entries()) this.#end(add, this.#resultOf(rows[index], add));
       return undefined;
@@ -174,7 +174,7 @@ export class Adds {
 }
 
 /** The adds without their requests, as `spillway.add_all` takes them. */
-function describe(batch: readonly PendingAdd[]): string {
+export function describeAdds(batch: readonly (RowAdd & { readonly receipt?: string })[]): string {
   let end = 1;
   return JSON.stringify(
     batch.map(({ request: { length }, options, contractTag, receipt, digest }) => {

@@ -1,8 +1,9 @@
-/** Queues in PostgreSQL: the statements of ../window/table.ts, adds and upkeep. */
+/** Queues in PostgreSQL: the statements of ../window/table.ts, adds, batches and upkeep. */
 export type { AddressFiles } from "./address.ts";
 export { type Added, Adds } from "./adds.ts";
+export { BatchCalls } from "./batch-calls.ts";
 export { Database } from "./database.ts";
 export { DemandTable } from "./demand-table.ts";
 export { DatabaseError } from "./problems.ts";
 export { dropSql, schemaSql, schemaVersion } from "./schema.ts";
-export { type RowSearch, Upkeep } from "./upkeep.ts";
+export { type LabelCounts, type RowCounts, type RowFilter, Upkeep } from "./upkeep.ts";

@@ -23,6 +23,9 @@ export interface Columns {
   readonly ordering_key: string | null;
   readonly idempotency_key: string | null;
   readonly traceparent: string | null;
+  readonly kind: string | null;
+  readonly batch: string | null;
+  readonly max_attempts: number | null;
   readonly request: Buffer | null;
   readonly record: Buffer | null;
 }
@@ -30,7 +33,7 @@ export interface Columns {
 export const columnNames =
   "id, secret, state, priority, fairness_key, ready_us, has_item, age_ms, ready_in_ms, due_in_ms, " +
   "deadline_in_ms, run_at_ms, sequence, contract_tag, ordering_key, idempotency_key, traceparent, " +
-  "request, record";
+  "kind, batch, max_attempts, request, record";
 
 /** Encodes JSON by the Demand's contract. `problem` must not show the payload. */
 export type RequestReader = (
@@ -104,6 +107,9 @@ function newRecord(columns: Columns): ItemRecord {
   record.orderingKey = columns.ordering_key ?? undefined;
   record.idempotencyKey = columns.idempotency_key ?? undefined;
   record.traceparent = columns.traceparent ?? "";
+  record.kind = columns.kind ?? undefined;
+  record.batch = columns.batch ?? undefined;
+  record.maxAttempts = columns.max_attempts ?? undefined;
   return record;
 }
 
@@ -129,11 +135,18 @@ export function writeArguments(write: Statement<"write">): unknown[] {
     Buffer.concat(changes.map(({ bytes }) => bytes)),
     sparse(({ record }) => (record.state === "delayed" ? record.readyInMs : undefined)),
     sparse(({ record, isRedriven }) => (isRedriven ? record.deadlineInMs : undefined)),
-    sparse(({ isRedriven, isHeld }) => (isRedriven ? "redriven" : isHeld ? "held" : undefined)),
+    sparse(({ isRedriven, goesBack }) => (isRedriven ? "redriven" : goesBack ? "back" : undefined)),
     sparse(({ failure }) => failure && storable(failure.code)),
     sparse(({ failure }) => failure?.pattern && storable(failure.pattern)),
+    sparse(({ record }) => failedMsAgo(record)),
+    sparse(({ record }) => (record.isRetryDelay === true ? "true" : undefined)),
     rareChanges(write),
   ];
+}
+
+function failedMsAgo({ errors }: ItemRecord): number | undefined {
+  const last = errors.at(-1);
+  return last && last.startedMsAgo - last.durationMs;
 }
 
 /** The record of an item in a final state has the start of its request, and the row has none. */
@@ -153,7 +166,8 @@ function rareChanges({ rows, states }: Statement<"write">): string | undefined {
     if (!isNew || record === undefined) return [];
     const { ticket, priority, scheduleEpochMs: runAtEpochMs, deadlineInMs: deadlineMs } = record;
     const secret = Buffer.from(ticket, "base64url").subarray(-secretBytes).toString("hex");
-    return { id, secret, priority, runAtEpochMs, deadlineMs, request: base64(record.request) };
+    const [{ kind }, request] = [record, base64(record.request)];
+    return { id, secret, priority, runAtEpochMs, deadlineMs, kind, request };
   });
   if (deleted.length + added.length + states.length === 0) return undefined;
   return JSON.stringify({

@@ -6,7 +6,7 @@ import { join } from "node:path";
 export const schemaVersion = 1;
 
 /** The files of sql/, in their order. */
-const files = ["tables", "terms", "adds", "window", "upkeep", "settings"];
+const files = ["tables", "terms", "adds", "batches", "window", "filters", "upkeep", "settings"];
 
 export interface SchemaOptions {
   /** The version that the database has. 0: it has none. */
@@ -32,7 +32,7 @@ export function schemaSql({ from, applicationRoles, sidecarRoles }: SchemaOption
   ].join("");
 }
 
-/** One transaction that deletes a Demand with all its rows. */
+/** One transaction that deletes a Demand with all its rows. Its other tables follow by cascade. */
 export function dropSql(demand: string): string {
   const name = `'${demand.replaceAll("'", "''")}'`;
   return (

@@ -4,10 +4,16 @@
  */
 import type { Timers } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
-import type { ItemState } from "../core/item.ts";
+import type { DemandReport } from "../../reports/demand-report.ts";
+import { type ItemState, itemStates } from "../core/item.ts";
+import { batchRetentionMs, stalledLimits } from "../items/batches.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
 import type { FailureGroup } from "../items/failure-counts.ts";
+import { kindLimits } from "../items/kinds.ts";
+import type { ItemFilter } from "../queue/demand-events.ts";
+import { type Row, rowIdOf } from "../window/index.ts";
 import { callOf, type DemandTable } from "./demand-table.ts";
+import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
 
 /** Each task runs for at most its share of the time, and at most once a second. */
@@ -40,14 +46,39 @@ export interface Counted<Counts> {
   readonly tookMs: number;
 }
 
-export interface RowSearch {
-  readonly state?: ItemState | undefined;
+/** The rows in each state. A state without rows may be absent. */
+export type RowCounts = Readonly<Partial<Record<Row["state"], number>>>;
+
+export interface LabelCounts {
+  /** The name null stands for the kinds beyond the limit. */
+  readonly kinds: readonly { name: string | null; state: Row["state"]; count: number }[];
+  readonly stalledBatches: NonNullable<DemandReport["stalledBatches"]>;
+}
+
+export interface RowFilter extends ItemFilter {
+  /** The states that count if there is no `state`. @default all */
+  readonly states?: readonly ItemState[] | undefined;
+  /** Any key. */
   readonly key?: string | undefined;
-  readonly code?: string | undefined;
-  /** The id before the first one. */
+  /** Only rows whose last delay was that of a retry. */
+  readonly isRetry?: true | undefined;
+  /** The result needs no ids. */
+  readonly isCount?: true | undefined;
+  readonly isDescending?: true | undefined;
+}
+
+/** The ids above `after` and up to `through`, which by default is the last that exists. */
+export interface RowRange {
   readonly after: number;
-  readonly isDescending: boolean;
-  readonly limit: number;
+  readonly through?: number | undefined;
+}
+
+export interface FoundRows {
+  readonly ids: readonly number[];
+  readonly counts: RowCounts;
+  /** The last id that was tested. Null if no row follows. */
+  readonly last: number | null;
+  readonly through: number;
 }
 
 export interface UpkeepComponents {
@@ -55,14 +86,15 @@ export interface UpkeepComponents {
   readonly timers: Timers;
   readonly options: () => DemandOptions;
   readonly blockedKeys: () => readonly string[];
+  /** The kinds that the engine counts by name. */
+  readonly kinds: () => readonly string[];
 }
-
-const allStates = ["ready", "delayed", "blocked", "leased", "done", "dead", "cancelled", "expired"];
 
 /** It lasts for one term. All methods that return a promise may throw a `DatabaseError`. */
 export class Upkeep {
   waiting: Counted<WaitingCounts> | undefined;
   ended: Counted<EndedCounts> | undefined;
+  labels: Counted<LabelCounts> | undefined;
   readonly #table: DemandTable;
   readonly #components: UpkeepComponents;
   readonly #cancelTimers = new Map<() => Promise<number>, () => void>();
@@ -79,7 +111,14 @@ export class Upkeep {
       return (this.waiting = await this.#count<WaitingCounts>("count_waiting", blockedKeys));
     };
     const countEnded = async () => (this.ended = await this.#count<EndedCounts>("count_ended"));
-    for (const count of [countWaiting, countEnded]) void this.#repeat(this.#counter(count));
+    const countLabels = async () => {
+      const { idleMs, reported } = stalledLimits;
+      const values = [components.kinds(), kindLimits.counted, idleMs, reported];
+      return (this.labels = await this.#count<LabelCounts>("count_labels", ...values));
+    };
+    for (const count of [countWaiting, countEnded, countLabels]) {
+      void this.#repeat(this.#counter(count));
+    }
     void this.#repeat(() => this.#sweep());
   }
 
@@ -128,32 +167,38 @@ export class Upkeep {
     return groups.sort((one, other) => other.count - one.count).slice(0, 100);
   }
 
-  /** The ids of one page of rows. */
-  async list({ state, key, code, after, isDescending, limit }: RowSearch): Promise<number[]> {
-    const states =
-      state === undefined ? allStates : state === "ready" ? [state, "blocked"] : [state];
-    const filter = [key, code].map((it) => it && storable(it));
+  /** Finds up to `limit` rows with one statement, which tests a limited number of rows. */
+  async find(filter: RowFilter, range: RowRange, limit: number): Promise<FoundRows> {
+    const { state, states = itemStates, ...fields } = filter;
+    const wanted = (state === undefined ? states : [state])
+      // A done row has no code, and without those an index may find the rest.
+      .filter((it) => it !== "done" || filter.code === undefined)
+      .flatMap((it) => (it === "ready" ? [it, "blocked"] : [it]));
+    const json = JSON.stringify(fields, (_, it: unknown) =>
+      typeof it === "string" ? storable(it.toWellFormed()) : it,
+    );
+    const named = filter.tickets?.flatMap((it) => rowIdOf(it) ?? []);
     const { id } = await this.#table.registration();
-    const values = [[id], states, ...filter, after, isDescending, limit];
-    return ((await this.#value<string[]>("list", values)) ?? []).map(Number);
+    const values = [id, json, wanted, named, range.after, range.through, limit];
+    const found = await this.#value<FoundRows>("find", values);
+    if (found === undefined) throw new DatabaseError("AWAY", "The database has returned no row.");
+    return limit === 0 ? { ...found, last: range.after } : found;
   }
 
-  /** The ids of the first rows that are dead or wait for a retry, and how many there are. */
-  async failed(which: {
-    state: "dead" | "delayed";
-    code?: string | undefined;
-    olderThanMs?: number | undefined;
-    limit: number;
-  }) {
-    const { state, code, olderThanMs = 0, limit } = which;
-    const { id } = await this.#table.registration();
-    const values = [id, state, code && storable(code), olderThanMs, limit];
-    return (
-      (await this.#value<{ ids: number[]; total: number }>("failed", values)) ?? {
-        ids: [],
-        total: 0,
-      }
-    );
+  /** The ids of the first `limit` rows that match, or of all. It may take many statements. */
+  async list(filter: RowFilter, range: RowRange, limit: number): Promise<number[]> {
+    const ids: number[] = [];
+    for (let rest = range; ; ) {
+      const { ids: found, last, through } = await this.find(filter, rest, limit - ids.length);
+      ids.push(...found);
+      if (last === null || ids.length >= limit) return ids;
+      rest = filter.isDescending ? { ...rest, through: last - 1 } : { after: last, through };
+    }
+  }
+
+  /** Seals a batch as cancelled, so that no page follows. */
+  async cancelBatch(batch: string): Promise<void> {
+    await this.#value("cancel_batch", [(await this.#table.registration()).id, batch]);
   }
 
   /** The id of the row that this one waits for because of its ordering key. */
@@ -202,7 +247,8 @@ export class Upkeep {
     const [startMs, { retention, deadLetter }] = [clock.nowMs(), options()];
     const ages = [retention.maxAgeMs, deadLetter.maxAgeMs, retention.keys.maxAgeMs];
     const { id } = await this.#table.registration();
-    const swept = (await this.#value<number>("sweep", [id, ...ages])) ?? 0;
+    const { saved, unsaved } = batchRetentionMs;
+    const swept = (await this.#value<number>("sweep", [id, ...ages, saved, unsaved])) ?? 0;
     if (swept > 0) this.changed();
     const restMs = (clock.nowMs() - startMs) * (1 / shares.sweep - 1);
     const periodMs = Math.min(pauseMs.idle, Math.max(pauseMs.busy, Math.min(...ages) / 10));

@@ -1,6 +1,6 @@
 /** The rows that a queue has as items. It decides when each leaves. window.ts explains it. */
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
-import { Item, type KnownItem, waitsForRetry } from "../core/item.ts";
+import { Item, type KnownItem } from "../core/item.ts";
 import { failureOf } from "../items/item-attempts.ts";
 import { messagePatternOf } from "../items/message-groups.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
@@ -111,7 +111,8 @@ export class LoadedRows {
         continue;
       }
       const [run, holds] = [record?.run ?? entry.run, record?.holds ?? 0];
-      const moves = { isRedriven: run > entry.run, isHeld: holds > entry.holds };
+      const sleeps = item?.state === "delayed" && item.order === 0;
+      const moves = { isRedriven: run > entry.run, goesBack: holds > entry.holds || sleeps };
       const failure = item && failureIn(item);
       rows.push({ id: entry.id, sequence, record, isNew: known === undefined, ...moves, failure });
       entry.run = run;
@@ -221,9 +222,7 @@ export class LoadedRows {
 }
 
 function failureIn(item: KnownItem): RowChange["failure"] {
-  // A bulk redrive takes each delayed row with a failure for a retry.
-  const isUnrelated = item.state === "leased" || (item.state === "delayed" && !waitsForRetry(item));
-  const failure = isUnrelated ? undefined : failureOf(item);
+  const failure = failureOf(item);
   if (failure === undefined) return undefined;
   const group = messagePatternOf(failure);
   return { code: group?.code ?? failure.code ?? "UNKNOWN", pattern: group?.message };

@@ -65,13 +65,13 @@ export interface RowChange {
   readonly isNew: boolean;
   /** It was redriven, and goes behind the others of its lane and of its ordering key. */
   readonly isRedriven: boolean;
-  /** It has held its fairness key, and goes behind the others of its lane. */
-  readonly isHeld: boolean;
+  /** It has held its fairness key, or sleeps, and goes behind the others of its lane when due. */
+  readonly goesBack: boolean;
   /** Why it has failed. With a `pattern`, the code is that of its message group. */
   readonly failure: { readonly code: string; readonly pattern?: string | undefined } | undefined;
 }
 
-/** The change of a hold or a schedule. Without a record, it is deleted. */
+/** The change of a hold, a pause or a schedule. Without a record, it is deleted. */
 export interface StateChange {
   readonly sequence: number;
   readonly record: ItemRecord | undefined;

@@ -35,6 +35,9 @@
  * **Guests.** A call about a row outside the window *visits* it: the row is loaded, but parked, so
  * that it is not granted. The engine then cancels, redrives or expires it like any other item, and
  * it leaves after its write (visits.ts).
+ *
+ * **Batches** have their records in the table alone, because pages are adds, and need no primary
+ * (../postgres/sql/batches.sql). The engine sees only the label of an item.
  */
 import type { Charge } from "../core/memory-charge.ts";
 import type { DemandOptions } from "../items/demand-options.ts";

@@ -151,6 +151,8 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     ["INVALID_PAYLOAD", "'mails', null"],
     ["PAYLOAD_TOO_LARGE", "'mails', to_jsonb(repeat('x', 17000000))"],
     ["INVALID_ARGUMENT", "'mails', '{}', priority => 10"],
+    ["INVALID_ARGUMENT", "'mails', '{}', kind => 'é'"],
+    ["INVALID_ARGUMENT", "'mails', '{}', max_attempts => 0"],
     ["INVALID_ARGUMENT", "'mails', '{}', ordering_key => ''"],
     ["INVALID_ARGUMENT", "'mails', '{}', fairness_key => E'a\\nb'"],
     ["INVALID_ARGUMENT", "'mails', '{}', run_at => 'infinity'"],
@@ -165,6 +167,8 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     await client.query(`select spillway.register('mails', 'shop', null);
       select spillway.add('mails', '{}', ordering_key => n::text) from generate_series(1, 6000) n;
       update spillway.items set state = 'done', state_at = now() where id % 2 = 0;
+      update spillway.items set batch = 'b' || id % 3 where id > 1000;
+      insert into spillway.batches select id, 'b1' from spillway.demands;
       select spillway.claim(id, 'a', 1, 0, 0) from spillway.demands`);
     const [{ demand, term }] = (await client.query("select * from spillway.terms")).rows;
     const statements = [
@@ -172,8 +176,16 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
       `survey(1, '[{"priority": 4}]', 500)`,
       `load(1, ${term}, '{4}', '{""}', '{0}', '{10}', '{}', 1000)`,
       "fetch(1, '{7}', '{8}', 1000)",
-      `write(1, ${term}, '{7}', '{done}', '{1}', '{1}', '{0}', '', '{}', '{}', '{}', '{}', '{}', null)`,
-      "sweep(1, 1e7, 1e7, 1e7)",
+      `write(1, ${term}, '{1003}', '{done}', '{1}', '{1}', '{0}', ''${", '{}'".repeat(7)}, null)`,
+      "sweep(1, 1e7, 1e7, 1e7, 0, 0)",
+      "count_labels(1, '{}', 100, 0, 10)",
+      "call_batch(1, 'b1', false, 7, 0, '', '[]', '')",
+      "call_batch(1, 'unknown', false, null, null, null, '[]', '')",
+      "cancel_batch(1, 'b1')",
+      `find(1, '{}', '{ready}', null, 3000, null, 10)`,
+      `find(1, '{}', '{ready}', '{7, 5000}', 0, null, 10)`,
+      `find(1, '{"batch": "b1"}', '{ready, done}', null, 0, null, 10)`,
+      `find(1, '{"batch": "b3", "isDescending": true}', '{ready, done}', null, 0, null, 10)`,
     ];
     const count = `select sum(pg_stat_get_xact_tuples_returned(oid))::int from pg_class
       where relnamespace = 'spillway'::regnamespace`;

@@ -194,7 +194,7 @@ export class TableModel {
   }
 
   /** @returns the ordering key that the row has left. */
-  #change({ id, sequence, record, isNew, isHeld, isRedriven }: RowChange): string | undefined {
+  #change({ id, sequence, record, isNew, goesBack, isRedriven }: RowChange): string | undefined {
     const { nowMs } = this.#world;
     if (isNew && record !== undefined) {
       const { request, priority, ticket } = record;
@@ -205,7 +205,7 @@ export class TableModel {
     Object.assign(row, { state: record.state, sequence, recordedAtMs: nowMs });
     row.stateAtMs = nowMs + (record.state === "delayed" ? record.readyInMs : 0);
     row.record = itemCodec.encode(record);
-    if (isHeld || isRedriven) row.fromUs = Math.round(nowMs * 1_000);
+    if (goesBack || isRedriven) row.fromUs = Math.round(row.stateAtMs * 1_000);
     if (isRedriven) row.position = ++this.#lastId;
     if (isOpen(row)) this.#open.add(row);
     else this.#open.delete(row);
@@ -259,6 +259,7 @@ export class TableModel {
       due_in_ms: state === "delayed" ? row.stateAtMs - recordedAtMs : null,
       deadline_in_ms: deadlineAtMs === Infinity ? null : deadlineAtMs - recordedAtMs,
       ...{ run_at_ms: null, contract_tag: 0, idempotency_key: null, traceparent: null },
+      ...{ kind: null, batch: null, max_attempts: null },
       sequence: row.sequence ?? null,
       ordering_key: row.orderingKey ?? null,
       request: Buffer.from(row.request),

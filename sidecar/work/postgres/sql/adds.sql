@@ -68,7 +68,9 @@ create function spillway.add(
   fairness_key text default null,
   ordering_key text default null,
   idempotency_key text default null,
-  traceparent text default null
+  traceparent text default null,
+  kind text default null,
+  max_attempts int default null
 ) returns text language plpgsql as $$
 declare
   target spillway.demands;
@@ -89,6 +91,12 @@ begin
   elsif priority not between 0 and 9 then
     perform spillway.refuse('INVALID_ARGUMENT',
       format('priority is %s. It must be a whole number from 0 to 9.', priority));
+  elsif kind collate "C" !~ '^[-A-Za-z0-9_.:/]{1,64}$' then
+    perform spillway.refuse('INVALID_ARGUMENT', format(
+      'kind is %s. Use 1 to 64 characters: letters, digits and _-.:/', to_json(left(kind, 80))));
+  elsif max_attempts not between 1 and 100 then
+    perform spillway.refuse('INVALID_ARGUMENT',
+      format('max_attempts is %s. It must be a whole number from 1 to 100.', max_attempts));
   elsif run_at not between 'epoch' and item.recorded_at + interval '366 days' then
     perform spillway.refuse('INVALID_ARGUMENT',
       format('run_at is %s. It must be after 1970, and at most 366 days from now.', run_at));
@@ -108,6 +116,8 @@ begin
   item.ordering_key := ordering_key;
   item.idempotency_key := idempotency_key;
   item.traceparent := traceparent;
+  item.kind := kind;
+  item.max_attempts := max_attempts;
   if idempotency_key is not null then item.digest := encode(sha256(item.request), 'base64'); end if;
   item := spillway.insert_item(item);
   if item.id is null then
@@ -120,7 +130,8 @@ end $$;
 -- Inserts the adds of a sidecar, in order, and returns one row for each. `state` is that of its item,
 -- `conflict`, or `busy`. An open transaction may hold the key of an add. That fails the whole call,
 -- unless it `is_careful`, which needs a subtransaction for each add.
-create function spillway.add_all(d int, adds jsonb, requests bytea, is_careful boolean)
+create function spillway.add_all(d int, adds jsonb, requests bytea, is_careful boolean,
+  batch text default null)
 returns table (id bigint, secret bytea, state text) language plpgsql as $$
 declare
   default_deadline interval;
@@ -134,7 +145,7 @@ begin
   for given in select * from jsonb_to_recordset(adds) as a (
     start int, length int, "contractTag" int, receipt text, digest text, priority int,
     "delayMs" float8, "runAtEpochMs" float8, "deadlineMs" float8, "fairnessKey" text,
-    "orderingKey" text, "idempotencyKey" text, traceparent text)
+    "orderingKey" text, "idempotencyKey" text, traceparent text, kind text, "maxAttempts" int)
   loop
     item := null;
     item.demand := d;
@@ -151,6 +162,9 @@ begin
     item.digest := given.digest;
     item.receipt := given.receipt;
     item.traceparent := given.traceparent;
+    item.kind := given.kind;
+    item.max_attempts := given."maxAttempts";
+    item.batch := batch;
     item.request := substr(requests, given.start, given.length);
     state := null;
     if is_careful then

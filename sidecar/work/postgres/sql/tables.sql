@@ -26,7 +26,7 @@ create table spillway.terms (
   server_start timestamptz
 ) with (fillfactor = 10);
 
--- Holds and schedules. `item` is the last one that a schedule has added.
+-- Holds, pauses and schedules. `item` is the last one that a schedule has added.
 create table spillway.records (
   demand int references spillway.demands on delete cascade,
   sequence bigint,
@@ -36,6 +36,28 @@ create table spillway.records (
   primary key (demand, sequence)
 );
 
+-- `parent` is the row of the item that adds the batch, if that is of the same Demand.
+create table spillway.batches (
+  demand int references spillway.demands on delete cascade,
+  id text collate "C",
+  parent bigint,
+  pages bigint not null default 0,
+  added bigint not null default 0,
+  done bigint not null default 0,
+  dead bigint not null default 0,
+  cancelled bigint not null default 0,
+  expired bigint not null default 0,
+  -- It has whole seconds, so that most updates of a busy batch change no index.
+  moved_at timestamptz not null default date_trunc('second', now()),
+  is_sealed boolean not null default false,
+  was_cancelled boolean not null default false,
+  is_saved boolean not null default false,
+  cursor bytea,
+  primary key (demand, id)
+) with (fillfactor = 50);
+
+create index by_move on spillway.batches (demand, is_saved, moved_at);
+
 -- There is no foreign key, because each add would lock its Demand's row.
 create table spillway.items (
   id bigint primary key,
@@ -44,13 +66,18 @@ create table spillway.items (
   ready_at timestamptz not null,
   state_at timestamptz, -- delayed: when it is due. dropped: when it is deleted. Else its last change
   recorded_at timestamptz not null, -- the durations in `record` count from this time
+  since_at timestamptz, -- when an open row that has changed last failed, or else was added
   deadline_at timestamptz,
   run_at timestamptz,
   demand int not null,
   state spillway.state not null,
   contract_tag int, -- null if the request is JSON that no sidecar has checked
   priority smallint not null check (priority between 0 and 9),
+  max_attempts smallint,
+  is_retry boolean, -- it was delayed by a failure or a hold, and not by its program
   secret bytea not null,
+  kind text collate "C",
+  batch text collate "C",
   fairness_key text collate "C" not null,
   ordering_key text collate "C",
   idempotency_key text collate "C",
@@ -75,6 +102,12 @@ create index by_order on spillway.items (demand, ordering_key, position)
   where ordering_key is not null and state < 'done';
 create index by_deadline on spillway.items (demand, deadline_at)
   where deadline_at is not null and state < 'leased';
+create index by_kind on spillway.items (demand, kind, state) where kind is not null;
+-- With a plain `id`, the planner could take the order from the primary key, and scan all rows.
+create index by_open_batch on spillway.items (demand, batch, (id + 0))
+  where batch is not null and state < 'done';
+create index by_ended_batch on spillway.items (demand, batch, (id + 0))
+  where batch is not null and state >= 'done';
 create unique index by_key on spillway.items (demand, idempotency_key)
   where idempotency_key is not null;
 create unique index by_receipt on spillway.items (demand, receipt) where receipt is not null;

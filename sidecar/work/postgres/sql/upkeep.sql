@@ -1,12 +1,15 @@
 
--- Deletes up to 5,000 rows of each end state that are past their retention, and returns the most
--- of one state. A row stays without its outcome while its key or its receipt may be asked for.
-create function spillway.sweep(d int, outcomes_ms float8, dead_ms float8, keys_ms float8)
-returns int language plpgsql as $$
+-- Deletes up to 5,000 rows of each end state that are past their retention, and as many batches,
+-- and returns the most of one sort. A row stays without its outcome while its key or its receipt may
+-- be asked for.
+create function spillway.sweep(d int, outcomes_ms float8, dead_ms float8, keys_ms float8,
+  saved_ms float8, unsaved_ms float8) returns int language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
   ended record;
   old bigint[];
+  idle record;
+  deleted int;
   most int := 0;
 begin
   for ended in select state::spillway.state, t - spillway.ms(age_ms) as before from (values
@@ -21,8 +24,20 @@ begin
     delete from spillway.items i using unnest(old) o (id)
       where i.id = o.id and (ended.state = 'dropped' or spillway.keys_until(i, keys_ms) <= t);
     update spillway.items i set state = 'dropped', state_at = spillway.keys_until(i, keys_ms),
-      request = null, record = null, code = null, pattern = null, traceparent = null
+      request = null, record = null, code = null, pattern = null, traceparent = null,
+      kind = null, batch = null
       from unnest(old) o (id) where i.id = o.id;
+  end loop;
+  for idle in select is_saved, t - spillway.ms(age_ms) as before
+    from (values (true, saved_ms), (false, unsaved_ms)) s (is_saved, age_ms)
+  loop
+    delete from spillway.batches where demand = d and id = any (array(
+      select id from spillway.batches
+      where demand = d and is_saved = idle.is_saved and moved_at <= idle.before
+        and not spillway.has_open_rows(d, id)
+      order by moved_at limit 5000 for update skip locked));
+    get diagnostics deleted = row_count;
+    most := greatest(most, deleted);
   end loop;
   return most;
 end $$;
@@ -54,46 +69,28 @@ begin atomic
       select state, code, pattern, count(*),
         spillway.in_ms(clock_timestamp() - max(recorded_at)) as "ageMs"
       from spillway.items where demand = d and state in ('delayed', 'dead') and code is not null
+        and (state = 'dead' or is_retry)
       group by state, code, pattern order by count(*) desc limit 2000) g));
 end;
 
-create function spillway.has_code(i spillway.items, wanted text) returns boolean
-language sql immutable
-return wanted is null or i.code = wanted or (i.pattern is not null and left(i.code, -9) = wanted);
-
--- The first rows that are dead or wait for a retry, and how many match, up to 100,000.
-create function spillway.failed(d int, wanted spillway.state, of_code text, age_ms float8, most int)
+-- Counts the rows of the first `most` kinds, of which those in `known` come first, and the rest
+-- under the name null. It also finds the batches for which a parent has waited in vain.
+create function spillway.count_labels(d int, known text[], most int, idle_ms float8, reported int)
 returns jsonb language plpgsql as $$
-declare
-  ids bigint[] := array(select id from spillway.items i
-    where demand = d and state <> 'ready' and state = wanted and code is not null
-      and spillway.has_code(i, of_code) and recorded_at <= now() - spillway.ms(age_ms)
-    order by state_at limit 100000);
 begin
-  return jsonb_build_object('ids', ids[1 : most], 'total', cardinality(ids));
-end $$;
-
--- The ids of one page of a list, in their order. No index has that order within a state, because each
--- write would pay for it. So the rows of a rare state are sorted, and all others are scanned.
-create function spillway.list(demands int[], states spillway.state[], of_key text, of_code text,
-  after bigint, is_descending boolean, most int) returns bigint[] language plpgsql as $$
-declare
-  rare bigint[] := array(
-    (select id from spillway.items
-      where demand = any (demands) and state = 'ready' and 'ready' = any (states) limit 20000)
-    union all
-    (select id from spillway.items
-      where demand = any (demands) and state <> 'ready' and state = any (states) limit 20000));
-  ids bigint[];
-begin
-  execute format('select array(select id from spillway.items i
-      where id %s $1 and ($2 or id = any ($3)) and demand = any ($4) and state = any ($5)
-        and ($6 is null or $6 in (fairness_key, ordering_key, idempotency_key))
-        and spillway.has_code(i, $7)
-      order by id %s limit $8)',
-    case when is_descending then '<' else '>' end, case when is_descending then 'desc' end)
-  into ids using after, cardinality(rare) >= 20000, rare, demands, states, of_key, of_code, most;
-  return ids;
+  return jsonb_build_object(
+    'kinds', (select coalesce(jsonb_agg(g), '[]') from (
+      select case when rank <= most then kind end as name, state, sum(count) as count from (
+        select kind, state, count(*), dense_rank() over (order by kind <> all (known), kind) as rank
+        from spillway.items where demand = d and kind is not null group by kind, state) ranked
+      group by 1, 2 order by min(rank)) g),
+    'stalledBatches', (select coalesce(jsonb_agg(g), '[]') from (
+      select id, spillway.open_rows(d, id, b) as open,
+        spillway.in_ms(now() - moved_at) / 1000 as "idleSeconds"
+      from spillway.batches b
+      where demand = d and not is_saved and moved_at <= now() - spillway.ms(idle_ms)
+        and spillway.has_open_rows(d, id)
+      order by moved_at limit reported) g));
 end $$;
 
 -- The row that another one waits for because of its ordering key, or null.

@@ -13,7 +13,7 @@ create view spillway.loaded as select
   case when state = 'delayed' then spillway.in_ms(state_at - recorded_at) end as due_in_ms,
   spillway.in_ms(deadline_at - recorded_at) as deadline_in_ms,
   date_part('epoch', run_at) * 1000 as run_at_ms,
-  sequence, contract_tag, idempotency_key, traceparent, request, record
+  sequence, contract_tag, idempotency_key, traceparent, kind, batch, max_attempts, request, record
 from spillway.items;
 
 create function spillway.without_item(r spillway.loaded) returns spillway.loaded
@@ -30,7 +30,7 @@ return (select coalesce(jsonb_agg(jsonb_build_array(
   nextval('spillway.ids'), encode(spillway.new_secret(), 'hex'))), '[]')
   from generate_series(1, count));
 
--- The holds and schedules, and spare ids.
+-- The holds, pauses and schedules, and spare ids.
 create function spillway.start(d int, held bigint, spare int) returns jsonb language plpgsql as $$
 begin
   perform spillway.fence(d, held, true);
@@ -146,12 +146,16 @@ end $$;
 -- the lists `added` and `deleted` of rows, and `states`.
 create function spillway.write(d int, held bigint, ids bigint[], states spillway.state[],
   sequences bigint[], starts int[], lengths int[], records bytea, due_ms float8[],
-  deadline_ms float8[], moves text[], codes text[], patterns text[], rare jsonb)
+  deadline_ms float8[], moves text[], codes text[], patterns text[], failed_ms float8[],
+  retries boolean[], rare jsonb)
 returns jsonb language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
   changed int;
   keys text[];
+  batches text[];
+  olds spillway.state[];
+  news spillway.state[];
   result jsonb := '{}';
 begin
   perform spillway.fence(d, held, cardinality(ids) > 0 or rare is not null);
@@ -161,23 +165,37 @@ begin
     update spillway.items i set
       state = c.state, sequence = c.sequence, code = c.code, pattern = c.pattern,
       recorded_at = t, state_at = t + spillway.ms(coalesce(c.due_ms, 0)),
+      is_retry = c.is_retry,
+      since_at = case when c.state < 'done'
+        then coalesce(t - spillway.ms(c.failed_ms), i.since_at, i.recorded_at) end,
       record = substr(records, c.start, c.length),
       request = case when c.state <= 'leased' or c.state = 'dead' then i.request end,
-      ready_at = case when c.move is null then i.ready_at else t end,
+      ready_at = case when c.move is null then i.ready_at
+        else t + spillway.ms(coalesce(c.due_ms, 0)) end,
       position = case when c.move = 'redriven' and i.position is not null
         then nextval('spillway.ids') else i.position end,
       deadline_at = case when c.move = 'redriven'
         then t + spillway.ms(c.deadline_ms) else i.deadline_at end
-    from unnest(ids, states, sequences, starts, lengths, due_ms, deadline_ms, moves, codes, patterns)
-      c (id, state, sequence, start, length, due_ms, deadline_ms, move, code, pattern)
+    from unnest(ids, states, sequences, starts, lengths, due_ms, deadline_ms, moves, codes, patterns,
+        failed_ms, retries)
+      c (id, state, sequence, start, length, due_ms, deadline_ms, move, code, pattern,
+        failed_ms, is_retry)
     where i.id = c.id and i.state::text <> 'dropped'
-    returning i.ordering_key, i.state >= 'done' or c.move = 'redriven' as has_left
+    returning i.ordering_key, i.state >= 'done' or c.move = 'redriven' as has_left,
+      i.batch, i.state,
+      -- A subquery sees the row as it was before this statement.
+      case when i.batch is not null and (i.state >= 'done' or c.move = 'redriven')
+        then (select o.state from spillway.items o where o.id = i.id) end as old_state
   )
-  select count(*), array_agg(ordering_key) filter (where ordering_key is not null and has_left)
-    into changed, keys from updated;
+  select count(*), array_agg(ordering_key) filter (where ordering_key is not null and has_left),
+    array_agg(batch) filter (where old_state is not null),
+    array_agg(old_state) filter (where old_state is not null),
+    array_agg(state) filter (where old_state is not null)
+    into changed, keys, batches, olds, news from updated;
   if changed < cardinality(ids) then
     raise 'a row of the queue was deleted while its item was in use' using errcode = 'SW001';
   end if;
+  if batches is not null then perform spillway.count_ends(d, batches, olds, news); end if;
   if keys is null then return result; end if;
   with freed as (
     update spillway.items i set state = 'ready'
@@ -194,17 +212,26 @@ end $$;
 create function spillway.write_rare(d int, rare jsonb) returns jsonb language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
+  batches text[];
+  olds spillway.state[];
+  news spillway.state[];
 begin
   insert into spillway.items
     (id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, run_at, deadline_at,
-      contract_tag, request)
+      kind, contract_tag, request)
   select a.id, d, decode(a.secret, 'hex'), 'ready', a.priority, '', t, t,
-    to_timestamp(a."runAtEpochMs" / 1000), t + spillway.ms(a."deadlineMs"), 0,
+    to_timestamp(a."runAtEpochMs" / 1000), t + spillway.ms(a."deadlineMs"), a.kind, 0,
     decode(a.request, 'base64')
-  from jsonb_to_recordset(rare -> 'added') as a
-    (id bigint, secret text, priority int, "runAtEpochMs" float8, "deadlineMs" float8, request text);
-  delete from spillway.items i using jsonb_array_elements_text(rare -> 'deleted') gone (id)
-    where i.id = gone.id::bigint;
+  from jsonb_to_recordset(rare -> 'added') as a (id bigint, secret text, priority int,
+    "runAtEpochMs" float8, "deadlineMs" float8, kind text, request text);
+  -- A discarded item counts as dead, also if it is discarded before its death was written.
+  with discarded as (
+    delete from spillway.items i using jsonb_array_elements_text(rare -> 'deleted') gone (id)
+    where i.id = gone.id::bigint returning i.batch, i.state
+  )
+  select array_agg(batch), array_agg(state), array_agg('dead'::spillway.state)
+    into batches, olds, news from discarded where batch is not null and state < 'done';
+  if batches is not null then perform spillway.count_ends(d, batches, olds, news); end if;
   delete from spillway.records r using jsonb_to_recordset(rare -> 'states') as s (sequence bigint)
     where r.demand = d and r.sequence = s.sequence;
   insert into spillway.records

@@ -1,0 +1,108 @@
+/** Runs the pages and looks of a sidecar's programs. sql/batches.sql explains them. */
+import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Clock } from "../../../runtime/pure/ports.ts";
+import { parseBatchId } from "../core/batch-id.ts";
+import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
+import { parseTicket } from "../core/ticket.ts";
+import { unknownBatch } from "../items/batches.ts";
+import { ancestorKeyRefusal } from "../queue/batch-calls.ts";
+import { optionsOfAdd, pageBytes } from "../queue/item-validation.ts";
+import { rowIdOf } from "../window/index.ts";
+import { describeAdds } from "./adds.ts";
+import { callOf, type DemandTable } from "./demand-table.ts";
+import { DatabaseError } from "./problems.ts";
+
+const pendingLimits = { calls: 1_000, bytes: 64 * 1_048_576 } as const;
+
+/** A call whose statement has not begun in this time is refused. */
+const timeoutMs = 10_000;
+
+/** The cursor is in base64, because text cannot have a NUL. */
+type Called = Partial<Batch> & { readonly ancestorKey?: string; readonly inserted?: number };
+
+/** The calls share the connection of the adds. They take it one at a time, so adds pass them. */
+export class BatchCalls {
+  /** The items of the pages that this pod has added. */
+  addedItems = 0;
+  readonly #table: DemandTable;
+  readonly #clock: Clock;
+  readonly #pending = { calls: 0, bytes: 0 };
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(table: DemandTable, clock: Clock) {
+    this.#table = table;
+    this.#clock = clock;
+  }
+
+  /** The caller has validated the call. */
+  async call(call: BatchCall, contractTag: number): Promise<WorkResult<Batch>> {
+    const [pending, sizeBytes] = [this.#pending, pageBytes(call.page?.items ?? [])];
+    if (pending.calls >= pendingLimits.calls || pending.bytes + sizeBytes > pendingLimits.bytes) {
+      return refused(tooMany(pending.calls));
+    }
+    pending.calls += 1;
+    pending.bytes += sizeBytes;
+    const timeoutAtMs = this.#clock.nowMs() + timeoutMs;
+    const result = this.#last.then(() => {
+      if (this.#clock.nowMs() < timeoutAtMs) return this.#run(call, contractTag);
+      return refused(away(this.#table.problem ?? "The database has not responded."));
+    });
+    this.#last = result.catch(() => undefined);
+    return result.finally(() => {
+      pending.calls -= 1;
+      pending.bytes -= sizeBytes;
+    });
+  }
+
+  async #run(call: BatchCall, contractTag: number): Promise<WorkResult<Batch>> {
+    const table = this.#table;
+    try {
+      const values = [(await table.registration()).id, ...this.#argumentsOf(call, contractTag)];
+      const text = `select ${callOf("call_batch", values)} as value`;
+      const [row] = await table.database.adds.query<{ value: Called }>(text, values);
+      const { ancestorKey, inserted = 0, cursor, ...batch } = row?.value ?? {};
+      if (ancestorKey !== undefined) return refused(ancestorKeyRefusal(ancestorKey));
+      this.addedItems += inserted;
+      const decoded = cursor && Buffer.from(cursor, "base64").toString();
+      return { ok: true, value: { ...unknownBatch, ...batch, cursor: decoded } };
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error;
+      if (error.code !== "BUSY") table.forgetRegistration();
+      const detail = error.message;
+      return refused(error.code === "FULL" ? { code: "STORAGE_FULL", detail } : away(detail));
+    }
+  }
+
+  #argumentsOf({ id, page, isSaved }: BatchCall, contractTag: number): unknown[] {
+    const { number, next, items = [] } = page ?? {};
+    const { parentTicket = "" } = parseBatchId(id) ?? {};
+    const isOwnParent = parseTicket(parentTicket)?.demand === this.#table.name;
+    const adds = items.map((it) => ({
+      request: it.request,
+      options: optionsOfAdd(it),
+      contractTag,
+    }));
+    return [
+      id,
+      isSaved,
+      isOwnParent ? rowIdOf(parentTicket) : undefined,
+      number,
+      next === undefined ? undefined : Buffer.from(next),
+      describeAdds(adds),
+      Buffer.concat(items.map(({ request }) => request)),
+    ];
+  }
+}
+
+function away(cause: string): WorkRefusal {
+  const detail = `${cause} Send the call again: a page is added only once.`;
+  return { code: "QUEUE_AWAY", detail, retryAfterMs: 1_000 };
+}
+
+function tooMany(value: number): WorkRefusal {
+  const { calls, bytes } = pendingLimits;
+  const detail =
+    `${String(value)} calls about batches already wait for the database. Allowed are ` +
+    `${String(calls)} calls and ${String(bytes)} bytes. Try again later.`;
+  return { code: "TOO_MANY_WAITERS", detail, bound: calls, value, retryAfterMs: 1_000 };
+}
