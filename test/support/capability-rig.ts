@@ -1,6 +1,7 @@
 /** Runs a CapabilityPool on a fake clock. The test acts as its demands. */
 import { create } from "@bufbuild/protobuf";
 import {
+  type Delivery,
   type Lease,
   LeaseSchema,
   SettledStatus,
@@ -214,7 +215,9 @@ export class RigDemand {
   }
 
   /** Delivers item 1 with other fields than usual. */
-  deliverWith(fields: { readonly traceparent: string }): CapabilityEffect[] {
+  deliverWith(
+    fields: Partial<Pick<Delivery, "traceparent" | "kind" | "batch">>,
+  ): CapabilityEffect[] {
     return this.send({ case: "deliver", value: { items: [{ ...this.#delivery(1), ...fields }] } });
   }
 

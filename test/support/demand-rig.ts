@@ -24,6 +24,7 @@ import type {
 } from "../../sidecar/work/queue/demand-events.ts";
 import { DemandQueue } from "../../sidecar/work/queue/demand-queue.ts";
 import type { ItemInfo } from "../../sidecar/work/core/item.ts";
+import { chargeOf, noCharge } from "../../sidecar/work/core/memory-charge.ts";
 import type { Calendar, ContractComparer, PayloadCheck } from "../../sidecar/work/core/ports.ts";
 import { Tickets } from "../../sidecar/work/core/ticket.ts";
 import type { WorkContract } from "../../sidecar/contract/work-contract.ts";
@@ -96,6 +97,12 @@ export class DemandRig {
     const effects = this.queue.handle(input, this.nowMs);
     this.effects.push(...effects);
     return effects;
+  }
+
+  /** Gives the queue a pod that has this much memory for it. Its reserve is an eighth more. */
+  limitMemory(bytes: number): void {
+    const limit = chargeOf(bytes, 0);
+    this.queue.setMemories([{ nodeId: "web-0", limit, others: noCharge }]);
   }
 
   setPaused(paused: boolean): void {

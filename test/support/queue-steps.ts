@@ -1,11 +1,13 @@
 /** Random histories of one queue with one worker, for properties that are checked from outside. */
 import fc from "fast-check";
-import type { Lease } from "../../proto/gen/spillway/work/v1/work_pb.ts";
+import { itemCodec } from "../../proto/gen/codecs/queues-queues.ts";
+import type { Delivery, Lease } from "../../proto/gen/spillway/work/v1/work_pb.ts";
+import { nextCronEpochMs } from "../../runtime/calendar.ts";
 import type { AddOptions } from "../../sidecar/work/queue/demand-events.ts";
 import type { DemandQueue, QueueNumbers } from "../../sidecar/work/queue/demand-queue.ts";
 import type { RestoredRecord } from "../../sidecar/work/items/state-records.ts";
 import type { ItemState } from "../../sidecar/work/core/item.ts";
-import { DemandRig, type RigProvider } from "./demand-rig.ts";
+import { DemandRig, rigLease, type RigProvider } from "./demand-rig.ts";
 import type { PartialDemandOptions } from "./engine-options.ts";
 
 const queueId = 5;
@@ -173,3 +175,51 @@ export const mixedAdds: fc.Arbitrary<AddOptions> = fc.record(
   },
   { requiredKeys: [] },
 );
+
+/** A queue with a worker, whose primary can fail over. The worker keeps its leases then. */
+export class FailingOver {
+  rig: DemandRig;
+  worker: RigProvider;
+  readonly #options: PartialDemandOptions;
+  #incarnation = 7;
+
+  constructor(options: PartialDemandOptions = {}) {
+    this.#options = options;
+    this.rig = this.#newRig();
+    this.worker = this.rig.provider("worker-0");
+  }
+
+  /** Grants and starts one item. @returns undefined if none is ready. */
+  take(): Delivery | undefined {
+    this.rig.effects.length = 0;
+    this.worker.credit(1);
+    const [delivery] = this.worker.deliveries();
+    if (delivery === undefined) this.worker.credit(-1);
+    else this.worker.started();
+    return delivery;
+  }
+
+  /** The next primary gets the records as bytes. */
+  failOver(): void {
+    const { queue, nowMs } = this.rig;
+    const records = recordsOf(queue, nowMs).map((it) => ({
+      ...it,
+      record: itemCodec.decode(itemCodec.encode(it.record)),
+    }));
+    const held = records.flatMap(({ sequence, record: { state, delivery } }) =>
+      state === "leased" ? rigLease(sequence, delivery) : [],
+    );
+    this.#incarnation += 1;
+    this.rig = this.#newRig();
+    this.rig.nowMs = nowMs;
+    restoreAtOnce(this.rig, records, queue.numbers);
+    this.worker = this.rig.open("worker-0");
+    this.worker.hello({ held, heldOfIncarnation: queueId });
+  }
+
+  #newRig(): DemandRig {
+    const self = { nodeId: "web-0", incarnation: this.#incarnation };
+    const calendar = { nowEpochMs: () => this.rig.nowMs, nextEpochMs: nextCronEpochMs };
+    return new DemandRig(this.#options, { self, queueId, calendar });
+  }
+}

@@ -26,6 +26,7 @@ import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { FinalState, Item } from "../core/item.ts";
+import { recordBytes } from "../core/memory-charge.ts";
 import type { Recorded, RestoredRecord, StateRecords } from "./state-records.ts";
 
 /** A record without open items ends this long after its last move. */
@@ -104,9 +105,9 @@ export class Batches {
     return this.#byId.size;
   }
 
-  /** The memory of ids and cursors. */
+  /** The memory of the records, with their ids and cursors. */
   get sizeBytes(): number {
-    return 2 * this.#textLength;
+    return this.size * recordBytes.other + 2 * this.#textLength;
   }
 
   get nextDeadlineMs(): number {

@@ -142,9 +142,11 @@ export class ItemStore {
   get charge(): Charge {
     const [outcomes, dead] = [this.#outcomes, this.#dead];
     const payloadBytes = outcomes.payloadBytes + dead.payloadBytes;
+    // The records of batches are never evicted, so they count as open.
+    const records = Math.max(0, this.records.size - this.batches.size);
     const heapBytes =
       (outcomes.size + dead.size) * recordBytes.item +
-      (this.records.size + this.receipts.detached.size) * recordBytes.other +
+      (records + this.receipts.detached.size) * recordBytes.other +
       (outcomes.sizeBytes + dead.sizeBytes - payloadBytes) +
       (this.#keyBytes.ended + this.retainedKeys.keyBytes);
     const ended = chargeOf(heapBytes, payloadBytes + outcomes.excerptBytes);
@@ -352,7 +354,7 @@ export class ItemStore {
     this.#setAttempts(item, [...item.attempts, { ...attempt, durationMs, code, message, stack }]);
   }
 
-  /** Takes back the last failure of a pending item, because its result has come after all. */
+  /** Takes back the last attempt of a pending item, because its result has come after all. */
   retractFailure(item: Item): void {
     this.#setAttempts(item, item.attempts.slice(0, -1));
   }

@@ -147,7 +147,8 @@ function continueItem(state: DemandState, item: Item, from: RestoredRecord, nowM
     item.lease = newLease(state, item, { ...provider, ...peer }, nowMs);
     item.lease.end = leaseEnds.find((it) => it === last.end) ?? "withdrawn";
     channels.release(provider);
-    if (record.worker !== "") item.attempts = item.attempts.filter(({ end }) => end !== "done");
+    // The lease shows that attempt, and the store has counted its memory.
+    if (item.attempts.at(-1)?.end === "done") store.retractFailure(item);
     if (record.worker !== "") item.lease.startedAtMs = recordedAtMs - record.startedMsAgo;
   } else if (record.state === "leased") {
     item.interrupted += 1;

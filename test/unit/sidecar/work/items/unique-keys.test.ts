@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { ItemState } from "../../../../../sidecar/work/core/item.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import {
@@ -252,4 +252,38 @@ test("a dead item can be redriven if the newer request was cancelled before it s
   worker.reject();
   rig.cancel(rig.add(x));
   expect(rig.redrive(older)?.kind).toBe("redriven");
+});
+
+describe("an add that keeps an existing item", () => {
+  const keep = { uniqueKey: "k", keepExisting: true };
+
+  test("gets the ticket of one that waits or runs, and changes nothing, even in a full queue", () => {
+    const rig = new DemandRig({ queue: { maxItems: 1 } });
+    const { ticket } = rig.item(rig.add({ ...keep, kind: "first" }));
+    const again = () => rig.tryAdd({ ...keep, kind: "second", delayMs: 9 }, Uint8Array.of(2));
+    expect(again()).toMatchObject({ ticket, created: false, state: "ready" });
+    const worker = rig.provider("worker-0", 1);
+    expect(again()).toMatchObject({ ticket, created: false, state: "leased" });
+    expect(worker.deliveries()).toMatchObject([{ kind: "first", request: Uint8Array.of(1) }]);
+    worker.complete();
+    expect(again()).toMatchObject({ created: true });
+  });
+
+  test.each([
+    { idempotencyKey: "once" },
+    { origin: { producerId: "p", number: 1, confirmedThrough: 0, isRepeat: true } },
+  ])("adds nothing when it is repeated after that item has ended: %o", (repeatable) => {
+    const rig = new DemandRig();
+    const first = rig.add(keep);
+    rig.add({ ...keep, ...repeatable });
+    rig.cancel(first);
+    const next = restoreQueue(rig, new DemandRig());
+    const { ticket } = rig.item(first);
+    expect(next.tryAdd({ ...keep, ...repeatable })).toMatchObject({ ticket, created: false });
+  });
+
+  test("is refused without a unique key", () => {
+    const reply = new DemandRig().tryAdd({ keepExisting: true });
+    expect(reply).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
+  });
 });

@@ -156,3 +156,12 @@ describe("a pull", () => {
     expect(rig.reply(rig.pull())).toMatchObject({ refusal: { code: "TOO_MANY_WAITERS" } });
   });
 });
+
+test("a kind or a batch that no header could carry is left out of a pulled item", () => {
+  const rig = new CapabilityRig();
+  const demand = rig.join("web-0");
+  const call = rig.pull();
+  demand.deliverWith({ kind: "a\nb", batch: "1.parent.0.a\nb" });
+  const [item] = rig.pulled(call);
+  expect([item?.attempt, item?.kind, item?.batch]).toEqual([1, undefined, undefined]);
+});

@@ -3,7 +3,11 @@ import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Settlement } from "../../../../../sidecar/work/provider/capability-events.ts";
 import { LeaseTokenWriter } from "../../../../../sidecar/work/core/ticket.ts";
-import { CapabilityRig, type RigDemand } from "../../../../support/capability-rig.ts";
+import {
+  CapabilityRig,
+  firstDelivery,
+  type RigDemand,
+} from "../../../../support/capability-rig.ts";
 
 const error = { code: "BAD", message: "no", retryable: true, details: "" };
 const complete: Settlement = { kind: "complete", result: new Uint8Array([1]) };
@@ -307,5 +311,82 @@ describe("a lease", () => {
     expect(rig.reply(rig.leaseAction(lease, { kind: "fail", error }))).toMatchObject({
       kind: "refused",
     });
+  });
+});
+
+describe("a checkpoint", () => {
+  const save: Settlement = { kind: "save", checkpoint: Uint8Array.of(1) };
+  const confirm = (demand: RigDemand, number: number, refusalCode?: string, delivery = 1) =>
+    demand.send({
+      case: "saved",
+      value: { lease: { sequence: 1n, delivery }, number, refusalCode },
+    });
+
+  test("returns only when the demand has confirmed that very save, and the lease goes on", () => {
+    const { rig, demand, lease } = working();
+    for (const number of [1, 2]) {
+      const call = rig.leaseAction(lease, save);
+      expect(demand.received("save").at(-1)).toMatchObject({ number });
+      confirm(demand, number - 1);
+      confirm(demand, number, undefined, 2);
+      expect(rig.reply(call)).toBeUndefined();
+      confirm(demand, number);
+      expect(rig.reply(call)).toMatchObject({ kind: "settled", state: "leased" });
+    }
+    expect(rig.snapshot().running).toBe(1);
+  });
+
+  test.each([false, true])(
+    "is sent again after a reconnect, unless confirmed (%s)",
+    (isConfirmed) => {
+      const { rig, demand, lease } = working();
+      rig.leaseAction(lease, save);
+      if (isConfirmed) confirm(demand, 1);
+      rig.handle({ type: "connectionDown", nodeId: "web-0" });
+      rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
+      rig.elapse(2_000);
+      const next = rig.lastChannel("web-0");
+      next.admit([firstDelivery(1)]);
+      expect(next.channel).not.toBe(demand.channel);
+      expect(next.received("save")).toMatchObject(isConfirmed ? [] : [{ number: 1 }]);
+    },
+  );
+
+  test("gets the demand's refusal, with a time to wait", () => {
+    const { rig, demand, lease } = working();
+    const call = rig.leaseAction(lease, save);
+    confirm(demand, 1, "QUEUE_FULL");
+    expect(rig.reply(call)).toMatchObject({ refusal: { code: "QUEUE_FULL", retryAfterMs: 5_000 } });
+  });
+
+  test.each<[string, (it: ReturnType<typeof working>) => unknown]>([
+    ["runs out", ({ rig }) => rig.elapse(15_000)],
+    ["is cancelled", ({ demand }) => demand.cancel(1)],
+    ["is lost", ({ demand }) => demand.settled(1, "ready", SettledStatus.LEASE_LOST)],
+    ["is settled", ({ rig, lease }) => rig.leaseAction(lease, complete)],
+  ])("is refused, and so is the next, when the lease %s", (_, end) => {
+    const work = working();
+    const calls = [work.rig.leaseAction(work.lease, save)];
+    end(work);
+    calls.push(work.rig.leaseAction(work.lease, save));
+    const stale = { refusal: { code: "STALE_LEASE" } };
+    expect(calls.map((it) => work.rig.reply(it))).toMatchObject([stale, stale]);
+  });
+
+  test("is refused after its lease was completed, and gets no confirmation of that", () => {
+    const { rig, demand, lease } = working();
+    rig.leaseAction(lease, complete);
+    demand.settled(1);
+    expect(rig.reply(rig.leaseAction(lease, save))?.kind).toBe("refused");
+  });
+
+  test.each([
+    [0, "INVALID_ARGUMENT"],
+    [65_537, "PAYLOAD_TOO_LARGE"],
+  ])("of %d bytes is refused without a message", (value, code) => {
+    const { rig, demand, lease } = working();
+    const call = rig.leaseAction(lease, { kind: "save", checkpoint: new Uint8Array(value) });
+    expect(rig.reply(call)).toMatchObject({ refusal: { code, value, bound: 65_536 } });
+    expect(demand.received("save")).toEqual([]);
   });
 });

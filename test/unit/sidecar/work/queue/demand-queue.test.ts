@@ -251,7 +251,7 @@ describe("a paused queue", () => {
     const worker = rig.provider("worker-0", 1);
     rig.setPaused(true);
     const sequence = rig.add();
-    expect(rig.queue.explain(sequence, rig.nowMs)?.reasons[0]).toEqual({ code: "PAUSED" });
+    expect(rig.queue.explain(sequence, rig.nowMs)?.reasons[0]).toMatchObject({ code: "PAUSED" });
     expect(worker.deliveries()).toHaveLength(0);
     rig.setPaused(false);
     expect(worker.deliveries()).toHaveLength(1);

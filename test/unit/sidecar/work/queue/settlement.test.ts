@@ -334,3 +334,19 @@ test("expiry is driven by a timer, and the item goes at once to a provider that 
     { sequence: BigInt(sequence), delivery: 2 },
   ]);
 });
+
+describe("the maxAttempts of an add", () => {
+  test.each([1, 3])("replaces that of the Demand: %d", (maxAttempts) => {
+    const rig = new DemandRig({ retry: { maxAttempts: 2, backoff: { initialMs: 0 } } });
+    const worker = rig.provider("worker-0", 9);
+    const sequence = rig.add({ maxAttempts });
+    while (rig.item(sequence).state !== "dead") worker.fail();
+    expect(worker.deliveries()).toHaveLength(maxAttempts);
+    expect(worker.deliveries().findIndex((it) => it.isLastAttempt)).toBe(maxAttempts - 1);
+  });
+
+  test.each([0, 101, 1.5])("is refused if it is %d", (maxAttempts) => {
+    const refusal = { code: "INVALID_ARGUMENT", value: maxAttempts };
+    expect(new DemandRig().tryAdd({ maxAttempts })).toMatchObject({ refusal });
+  });
+});

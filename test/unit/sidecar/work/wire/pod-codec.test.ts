@@ -1,5 +1,7 @@
+import { create } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { PodMessage } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { isTicket } from "../../../../../sidecar/work/core/ticket.ts";
 import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
@@ -63,9 +65,18 @@ function useQueue(rig: PodsRig): void {
       .flatMap(({ message: { kind } }) =>
         kind.case === "deliver" ? kind.value.items.map(({ lease }) => lease) : [],
       );
+    const checkpoint = Uint8Array.of(1);
+    if (failed) say({ case: "save", value: { lease: failed, number: 1, checkpoint } });
     if (done) say({ case: "complete", value: { lease: done } });
     if (failed) say({ case: "fail", value: { lease: failed, error } });
     if (dead) say({ case: "reject", value: { lease: dead, error } });
+    const page = { items: [{ kind: "mail", maxAttempts: 2 }], next: "1" };
+    const batch = create(BatchCallSchema, { id: "1.parent.0.mails", page });
+    rig.give(
+      rig.term.primary.nodeId,
+      { type: "batch", call: 900, batch, contractTag: 0 },
+      { type: "setPaused", call: 901, isPaused: next === "ended" },
+    );
     rig.add("b", keys);
     rig.wait(1_000);
     if (next !== undefined) rig.set(next, rig.term.primary.nodeId);
@@ -85,6 +96,7 @@ function carried(message: PodMessage): PodMessage | undefined {
 function expectSane(rig: PodsRig): void {
   const pods = ["a", "b", "c"].map((it) => rig.pod(it));
   expect(pods.map((it) => it.nextDeadlineMs())).not.toContain(NaN);
+  for (const { queue } of pods) queue?.report(0);
   const items = [
     ...pods.flatMap(({ queue }) => queue?.list({}, { limit: 100, after: 0 }, 0).items ?? []),
     ...rig.all("addedItemEnded").flatMap(({ item }) => item ?? []),
@@ -103,7 +115,7 @@ test("pods accept all messages of healthy pods", () => {
     kind.case === "changes" ? (kind.value.records?.records ?? []) : [],
   );
   expect([...new Set(items.map(({ item }) => item?.state))]).toEqual(
-    expect.arrayContaining(["ready", "leased", "delayed", "done", "dead", "key"]),
+    expect.arrayContaining(["ready", "leased", "delayed", "done", "dead", "key", "batch", "pause"]),
   );
 });
 

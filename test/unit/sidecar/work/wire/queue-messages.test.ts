@@ -39,6 +39,10 @@ test.each<MessageInitShape<typeof ItemSchema>>([
   { errors: [{ worker: "x".repeat(36_865) }] },
   { errors: [{ startedMsAgo: Number.NaN }] },
   { worker: "x".repeat(257) },
+  { kind: "x".repeat(257) },
+  { batch: "x".repeat(513) },
+  { batchState: { cursor: "x".repeat(4_097) } },
+  { checkpoint: { savedMsAgo: NaN } },
   { durationMs: Infinity },
   { lease: { incarnation: 2n ** 53n - 1n } },
   { lease: { nodeId: "x".repeat(513) } },
@@ -53,6 +57,7 @@ test.each<MessageInitShape<typeof ItemInfoSchema>>([
   { ticket: "no ticket" },
   { createdMsAgo: Infinity },
   { progress: { reportedMsAgo: NaN } },
+  { sequence: NaN },
   { details: { durationMs: Infinity } },
   { details: { worker: "x".repeat(257) } },
   { details: { errors: [{ message: "x".repeat(36_865) }] } },
@@ -71,6 +76,8 @@ test("the largest item with the longest errors still fits into a valid message",
     state: "dead",
     request: new Uint8Array(largestPayloadBytes),
     submitter: letters(256),
+    kind: "k".repeat(64),
+    batch: "b".repeat(512),
     orderingKey: "😀".repeat(256),
     idempotencyKey: letters(256),
     errors: Array.from({ length: 10 }, (_, index) => ({
@@ -84,6 +91,7 @@ test("the largest item with the longest errors still fits into a valid message",
   expect(bytesOfRecord(item).length).toBeLessThan(wireLimits.maxMessageBytes);
   expect(told(item)).toBeDefined();
   expect(told({ request: new Uint8Array(largestPayloadBytes + 1) })).toBeUndefined();
+  expect(told({ ...item, checkpoint: { data: Uint8Array.of(1) } })).toBeUndefined();
 });
 
 test("a small item does not pin the large message that carried it", () => {

@@ -1,0 +1,82 @@
+/** Batches, checkpoints and pauses in whole nodes. */
+import { create } from "@bufbuild/protobuf";
+import { describe, expect, test } from "vitest";
+import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { createWorkService } from "../../../../../sidecar/work/node.ts";
+import { MemoryDisk } from "../../../../support/memory-disk.ts";
+import { NodeCluster } from "../../../../support/node-cluster.ts";
+import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
+
+const id = "1.parent.0.mails";
+const page = create(BatchCallSchema, { id, page: { items: [{ kind: "mail" }, {}], next: "a" } });
+const look = create(BatchCallSchema, { id });
+const checkpoint = Uint8Array.of(7);
+
+describe.each(["backup", "forwarder"] as const)("at the %s", (role) => {
+  test("a page, a pause and the options of an add outlive the primary", async () => {
+    const pods = await ReplicatedPods.start();
+    const pod = pods.role(role);
+    await pods.value(pod.work.batch("echo", page));
+    await pods.work();
+    const options = { kind: "own", uniqueKey: "u", keepExisting: true };
+    const ticket = await pods.add(pod, options);
+    const paused = await pods.value(pod.work.setPaused("echo", true, "demand"));
+    await pods.kill(pods.role("primary"));
+    const counts = { pages: 1, cursor: "a", open: 1, done: 1 };
+    expect(await pods.value(pod.work.batch("echo", page))).toMatchObject(counts);
+    expect(await pods.add(pod, { ...options, kind: "later" })).toBe(ticket);
+    const { items } = await pods.value(pod.work.items("echo", { filter: {}, limit: 9 }));
+    expect(items).toMatchObject([{ kind: "mail", batch: id }, { batch: id }, { kind: "own" }]);
+    const resumed = await pods.value(pod.work.setPaused("echo", false, "demand"));
+    expect([paused, resumed]).toEqual([{ hasChanged: true }, { hasChanged: true }]);
+  });
+});
+
+test("neither a save nor a look is answered before the backup has confirmed it", async () => {
+  const pods = await ReplicatedPods.start();
+  const [primary, backup, worker] = [
+    pods.role("primary"),
+    pods.role("backup"),
+    await pods.worker(),
+  ];
+  await pods.add(primary);
+  const { lease } = await pods.cluster.pull(worker, "echo");
+  pods.cutOff(backup);
+  const saved = worker.node.capabilities.settle(lease, { kind: "save", checkpoint });
+  const calls = [saved, primary.work.batch("echo", look)];
+  const timeUp = pods.cluster.time.elapse(500).then(() => "none");
+  expect(await Promise.race([...calls, timeUp])).toBe("none");
+  pods.cutOff(backup, "heal");
+  expect(await pods.code(saved)).toBe("ok");
+  await pods.kill(pods.role("primary"));
+  await pods.value(worker.node.capabilities.settle(lease, { kind: "release", reason: "" }));
+  expect([...((await pods.cluster.pull(worker, "echo")).checkpoint ?? [])]).toEqual([7]);
+});
+
+test("a queue on a disk keeps a checkpoint and a pause, and refuses a batch", async () => {
+  const cluster = new NodeCluster();
+  const demands = [{ name: "echo", durability: "disk" as const }];
+  const start = (disk: MemoryDisk) => cluster.start("web", { demands, openStore: () => disk });
+  const worker = await cluster.start("worker", {
+    capabilities: [{ name: "echo" }],
+    peers: ["web"],
+  });
+  const disk = new MemoryDisk();
+  const first = await start(disk);
+  const at = <T>(call: Promise<T>) => cluster.after(call, 1_000);
+  await at(cluster.add(first, "echo"));
+  const { lease } = await cluster.pull(worker, "echo");
+  await at(worker.node.capabilities.settle(lease, { kind: "save", checkpoint }));
+  await at(worker.node.capabilities.settle(lease, { kind: "release", reason: "" }));
+  await at(first.node.demands.setPaused("echo", true));
+  const left = disk.copy();
+  await first.kill();
+  cluster.network.heal("web", "worker");
+  const work = createWorkService((await start(left)).node);
+  await cluster.time.elapse(10);
+  const resumed = await at(work.setPaused("echo", false, "demand"));
+  expect(resumed).toEqual({ ok: true, value: { hasChanged: true, pod: "web" } });
+  expect([...((await cluster.pull(worker, "echo")).checkpoint ?? [])]).toEqual([7]);
+  const refusal = { code: "INVALID_ARGUMENT" };
+  expect(await at(work.batch("echo", page))).toMatchObject({ refusal });
+});

@@ -1,0 +1,115 @@
+import { describe, expect, test } from "vitest";
+import { addPage, callBatch, type Child } from "../../../../support/batch-pages.ts";
+import { DemandRig } from "../../../../support/demand-rig.ts";
+import { FailingOver } from "../../../../support/queue-steps.ts";
+
+const mebibyte = 2 ** 20;
+const idOf = (level: number, name = "mails") => `${level}.parent.0.${name}`;
+
+/** Adds pages of one item. @returns how many fit. */
+function fill(rig: DemandRig, level: number, child: Child = {}, name = "mails"): number {
+  for (let number = 0; ; number++) {
+    const { code } = addPage(rig, idOf(level, name), [child], { number, next: "more" });
+    if (code === undefined) continue;
+    expect(code).toBe("QUEUE_FULL");
+    return number;
+  }
+}
+
+describe("the share of batches", () => {
+  test.each([
+    [{ maxItems: 32 }, {}],
+    [{ maxBytes: 320 }, { request: new Uint8Array(10) }],
+    [{ maxItemsPerKey: 32 }, { fairnessKey: "tenant" }],
+  ])("halves with each level under %o, and leaves room for an ordinary add", (queue, child) => {
+    const rig = new DemandRig({ queue });
+    expect([1, 2, 3, 4].map((level) => fill(rig, level, child))).toEqual([16, 8, 4, 2]);
+    expect(rig.tryAdd({ fairnessKey: "tenant" })?.kind).toBe("added");
+  });
+
+  test("is a half of the memory too", () => {
+    const rig = new DemandRig();
+    rig.limitMemory(16 * mebibyte);
+    expect(fill(rig, 1, { request: new Uint8Array(mebibyte) })).toBe(7);
+  });
+
+  test("is common to all batches of a level, and is the same after a failover", () => {
+    const queue = new FailingOver({ queue: { maxItems: 8 } });
+    addPage(queue.rig, idOf(1, "other"), 3);
+    queue.failOver();
+    expect(fill(queue.rig, 1)).toBe(1);
+  });
+
+  test("refuses a page as a whole and at once, even where adds wait", () => {
+    const rig = new DemandRig({ queue: { maxItems: 8, overflow: "wait" } });
+    addPage(rig, idOf(1), 3, { next: "a" });
+    expect(addPage(rig, idOf(1), 2, { number: 1 })).toMatchObject({ code: "QUEUE_FULL" });
+    expect(callBatch(rig, { id: idOf(1) })).toMatchObject({ pages: 1, open: 3, cursor: "a" });
+    expect(rig.queue.report(rig.nowMs).fullRefusals).toBeUndefined();
+    rig.bulk("cancel", {}, { limit: 1 });
+    expect(addPage(rig, idOf(1), 2, { number: 1 })).toMatchObject({ open: 4 });
+  });
+
+  test("limits the redrive of dead children, but not that of other items", () => {
+    const queue = new FailingOver({ queue: { maxItems: 4 } });
+    const { rig, worker } = queue;
+    addPage(rig, idOf(1, "other"), 1);
+    rig.add();
+    while (queue.take() !== undefined) worker.reject();
+    const [child = 0] = rig.sequences({ state: "dead" });
+    fill(rig, 1);
+    expect(rig.redrive(child)).toMatchObject({ refusal: { code: "QUEUE_FULL" } });
+    expect(rig.bulk("redrive")).toMatchObject({ counts: { dead: 1 }, isFull: true });
+  });
+
+  test("is one item of each level in the smallest queue", () => {
+    const rig = new DemandRig({ queue: { maxItems: 1 } });
+    expect([1, 2, 3, 4].map((level) => fill(rig, level))).toEqual([1, 1, 1, 1]);
+  });
+});
+
+describe("a queue that is full of parents", () => {
+  test.each([{ maxItems: 8 }, { maxItemsPerKey: 8 }])("takes one page under %o", (queue) => {
+    const rig = new DemandRig({ queue });
+    while (rig.tryAdd()?.kind === "added");
+    expect(addPage(rig, idOf(1), 2)).toMatchObject({ open: 2 });
+    expect(addPage(rig, idOf(1, "other"), 1)).toMatchObject({ code: "QUEUE_FULL" });
+    rig.bulk("cancel", { batch: idOf(1) });
+    expect(addPage(rig, idOf(1, "other"), 1)).toMatchObject({ open: 1 });
+  });
+
+  test("takes a small page even if its reserve of memory is used up", () => {
+    const rig = new DemandRig();
+    for (let count = 0; count < 4; count++) rig.add({}, new Uint8Array(2 * mebibyte));
+    rig.limitMemory(4 * mebibyte);
+    const pageOf = (bytes: number) => addPage(rig, idOf(1), [{ request: new Uint8Array(bytes) }]);
+    expect(pageOf(mebibyte + 1)).toMatchObject({ code: "QUEUE_FULL" });
+    expect(pageOf(mebibyte)).toMatchObject({ open: 1 });
+  });
+});
+
+test.each([
+  [{}, 1, Array<Child>(1_001).fill({}), 1_000],
+  [{}, 1, Array<Child>(5).fill({ request: new Uint8Array(4 * mebibyte) }), 16 * mebibyte - 131_072],
+  [{ maxItems: 8 }, 2, Array<Child>(3).fill({}), 2],
+  [{ maxBytes: 100 }, 1, [{ request: new Uint8Array(51) }], 50],
+  [{ maxItemsPerKey: 4 }, 1, Array<Child>(3).fill({ fairnessKey: "a" }), 2],
+  [{ maxPayloadBytes: 10 }, 1, [{ request: new Uint8Array(11) }], 10],
+])("a page that can never fit gets the limit: %o at level %d", (queue, level, children, bound) => {
+  const rig = new DemandRig({ queue });
+  expect(addPage(rig, idOf(level), children)).toMatchObject({ code: "PAYLOAD_TOO_LARGE", bound });
+  expect(rig.queue.sequences()).toEqual([]);
+});
+
+test("records cannot exceed the memory, and those that exist go on", () => {
+  const rig = new DemandRig();
+  rig.limitMemory(200_000);
+  const codes = Array.from({ length: 300 }, (_, index) => {
+    return addPage(rig, idOf(1, String(index)), 0, { next: "a" }).code;
+  });
+  expect([codes[199], codes[299]]).toEqual([undefined, "QUEUE_FULL"]);
+  const bulk = { action: "cancel", filter: { batch: idOf(1) } } as const;
+  expect(rig.call({ type: "bulk", bulk })).toMatchObject({ refusal: { code: "QUEUE_FULL" } });
+  expect(rig.queue.charge.totalBytes).toBeLessThanOrEqual(225_000);
+  expect(addPage(rig, idOf(1, "0"), 1, { number: 1 })).toMatchObject({ isSealed: true });
+});

@@ -1,0 +1,129 @@
+import { describe, expect, test } from "vitest";
+import type { Bulk, ItemFilter } from "../../../../../sidecar/work/queue/demand-events.ts";
+import { validateBulk } from "../../../../../sidecar/work/queue/item-validation.ts";
+import { addPage } from "../../../../support/batch-pages.ts";
+import { DemandRig } from "../../../../support/demand-rig.ts";
+import { FailingOver } from "../../../../support/queue-steps.ts";
+
+const batch = "1.parent.0.mails";
+
+describe("the filter", () => {
+  /** Item 1 is dead, 2 done, 3 waits for a retry, and 5 is of a batch and the youngest. */
+  function mixed(): DemandRig {
+    const queue = new FailingOver();
+    const { rig, worker } = queue;
+    const adds = [{ kind: "a", fairnessKey: "x" }, { kind: "b", fairnessKey: "x" }, { kind: "a" }];
+    for (const [index, end] of (["reject", "complete", "fail"] as const).entries()) {
+      rig.add(adds[index]);
+      queue.take();
+      worker[end]();
+    }
+    rig.elapse(10);
+    addPage(rig, batch, 1);
+    return rig;
+  }
+
+  test.each<[ItemFilter, number[]]>([
+    [{}, [1, 2, 3, 5]],
+    [{ state: "delayed" }, [3]],
+    [{ kind: "a" }, [1, 3]],
+    [{ kind: "" }, [5]],
+    [{ batch }, [5]],
+    [{ fairnessKey: "x" }, [1, 2]],
+    [{ fairnessKey: "" }, [3, 5]],
+    [{ code: "BAD" }, [1, 3]],
+    [{ olderThanMs: 10 }, [1, 2, 3]],
+    [{ kind: "a", fairnessKey: "x" }, [1]],
+  ])("%o selects the same items for a list, a count and a cancel", (filter, sequences) => {
+    const rig = mixed();
+    expect(rig.sequences(filter)).toEqual(sequences);
+    const counts = Object.values(rig.bulk("count", filter).counts);
+    expect(counts.reduce((sum, it) => sum + it)).toBe(sequences.length);
+    rig.bulk("cancel", filter);
+    expect(rig.sequences({ state: "cancelled" })).toEqual(sequences.filter((it) => it > 2));
+  });
+
+  test("names each ticket once, in the order of the queue", () => {
+    const rig = mixed();
+    const tickets = [3, 1, 3].map((it) => rig.item(it).ticket);
+    expect(rig.list({ tickets })).toMatchObject([
+      { sequence: 1, request: Uint8Array.of(1), failure: { code: "BAD" } },
+      { sequence: 3 },
+    ]);
+  });
+
+  test.each<Bulk>([
+    { action: "cancel", filter: {} },
+    { action: "discard", filter: { kind: undefined } },
+    { action: "cancel", filter: { tickets: [] } },
+    { action: "cancel", filter: { state: "dead" } },
+    { action: "discard", filter: { state: "ready" } },
+    { action: "cancel", filter: {}, all: true, restart: true },
+    { action: "count", filter: { batch: "no batch" } },
+    { action: "count", filter: { olderThanMs: NaN } },
+    { action: "count", filter: {}, limit: -1 },
+  ])("is invalid in %o", (bulk) => {
+    expect(validateBulk(bulk)?.code).toBe("INVALID_ARGUMENT");
+  });
+
+  test("may be empty for a count, or with all", () => {
+    expect(validateBulk({ action: "count", filter: {} })).toBeUndefined();
+    expect(validateBulk({ action: "cancel", filter: {}, all: true })).toBeUndefined();
+  });
+});
+
+describe("the slices of a bulk call", () => {
+  test("change 1,000 items each, and only those that existed, across a failover", () => {
+    const queue = new FailingOver();
+    for (let count = 0; count < 1_200; count++) queue.rig.add();
+    const first = queue.rig.bulk("cancel");
+    const later = [queue.rig.add()];
+    queue.failOver();
+    later.push(queue.rig.add());
+    const second = queue.rig.bulk("cancel", {}, { cursor: first.next });
+    expect([first.counts.ready, second.counts.ready, second.next]).toEqual([1_000, 200, undefined]);
+    expect(queue.rig.sequences({ state: "ready" })).toEqual(later);
+  });
+
+  test("look at 10,000 items each, also if none matches", () => {
+    const rig = new DemandRig({ queue: { maxItems: 20_000 } });
+    rig.tick(() => Array.from({ length: 10_000 }, () => rig.tryAdd()));
+    rig.add({ kind: "rare" });
+    const { counts, next: cursor } = rig.bulk("count", { kind: "rare" });
+    const rest = rig.bulk("count", { kind: "rare" }, { cursor });
+    expect([counts.ready, rest.counts.ready, rest.next]).toEqual([0, 1, undefined]);
+  });
+
+  test("do not redrive an item twice that has died again", () => {
+    const queue = new FailingOver();
+    const { rig, worker } = queue;
+    for (let count = 0; count < 3; count++) rig.add();
+    let cursor: string | undefined;
+    let slices = 0;
+    do {
+      while (queue.take() !== undefined) worker.reject();
+      cursor = rig.bulk("redrive", {}, { limit: 1, cursor }).next;
+      slices += 1;
+    } while (cursor !== undefined && slices < 9);
+    expect([slices, rig.sequences({ state: "ready" })]).toEqual([3, [3]]);
+  });
+
+  test("tell the worker of a running item that it is cancelled", () => {
+    const queue = new FailingOver();
+    queue.rig.add();
+    queue.take();
+    expect(queue.rig.bulk("cancel").counts.leased).toBe(1);
+    expect(queue.worker.received().at(-1)?.case).toBe("cancel");
+  });
+
+  test("change nothing with a foreign cursor, or a limit of 0", () => {
+    const rig = new DemandRig();
+    addPage(rig, batch, 1, { next: "a" });
+    const bulk = { action: "cancel", filter: { batch }, cursor: "7" } as const;
+    expect(rig.call({ type: "bulk", bulk })).toMatchObject({
+      refusal: { code: "INVALID_ARGUMENT" },
+    });
+    rig.bulk("cancel", { batch }, { limit: 0 });
+    expect(addPage(rig, batch, 1, { number: 1 })).toMatchObject({ open: 2 });
+  });
+});
