@@ -226,3 +226,47 @@ def test_an_add_in_a_transaction_is_recorded_without_sql(environment: Environmen
     assert ticket.result() == "A"
     with pytest.raises(spillway.SpillwayError, match="INVALID_ARGUMENT"):
         mails.add_in_transaction(Unused(), "b", unique_key="u")
+
+
+@pytest.mark.parametrize("runs_async", [False, True])
+def test_sleeps_and_batches_follow_the_clock(environment: Environment, runs_async: bool) -> None:
+    def order(addresses: list[str]) -> int:
+        attempt = spillway.current_attempt()
+        sent = attempt.batch("send", mails, addresses, each=lambda it: {"fairness_key": it})
+        attempt.sleep("wait", 3600)
+        return sent.done
+
+    def advance(seconds: float) -> None:
+        asyncio.run(environment.advance_async(seconds)) if runs_async else environment.advance(
+            seconds
+        )
+
+    environment.workers += [worker_of(MAIL, str.upper), worker_of(ORDER, order)]
+    ticket, began_at = orders.add(["a", "b"]), environment.now
+    advance(3600)
+    assert [it.state for it in environment.added(orders)] == ["delayed"]
+    assert [(it.state, it.options) for it in environment.added(mails)] == [
+        ("done", {"fairness_key": "a"}),
+        ("done", {"fairness_key": "b"}),
+    ]
+    advance(1)
+    assert ticket.done() and ticket.result() == 2
+    assert (environment.now - began_at).total_seconds() == 3601
+    assert orders.add(["c"]).result() == 1
+
+
+def test_a_test_can_end_an_attempt_after_a_step(environment: Environment) -> None:
+    ran: list[str] = []
+
+    def send(_: None) -> int:
+        attempt = spillway.current_attempt()
+        for name in ("charge", "mail"):
+            attempt.step(name, lambda key: ran.append(key.split(".")[-1]))
+        return attempt.number
+
+    environment.workers.append(worker_of(MAIL, send))
+    crash, never = environment.crash_after_step("charge"), environment.crash_after_step("other")
+    ticket = mails.add(None)
+    environment.run()
+    assert (ran, crash.has_happened, never.has_happened) == (["charge"], True, False)
+    assert (ticket.result(), ran) == (2, ["charge", "mail"])

@@ -6,7 +6,8 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from opentelemetry.trace import SpanKind, StatusCode
 from rig import Rig, next_line
 
-from spillway import RetryableError, SpillwayError, current_attempt
+from spillway import Demand, RetryableError, SpillwayError, Worker, current_attempt
+from spillway.testing import Environment
 
 
 def test_an_add_and_each_attempt_have_a_span_in_the_callers_trace(rig: Rig) -> None:
@@ -61,6 +62,18 @@ def test_an_add_and_each_attempt_have_a_span_in_the_callers_trace(rig: Rig) -> N
     assert (batch.attributes or {})["messaging.batch.message_count"] == 2
     parents = [span.parent and span.parent.span_id for span in spans if span.name == process.name]
     assert parents == [batch.context.span_id] * 4
+
+    # A process has one provider, so this test also covers the sleeps of a parent.
+    exporter.clear()
+    with Environment(worker := Worker()):
+        jobs = Demand("jobs")
+        worker.capability("jobs")(lambda it: it and current_attempt().batch("all", jobs, [0]).done)
+        jobs.add(1).result()
+    _, page, parent, child, _ = spans = exporter.get_finished_spans()
+    assert [it.parent and it.parent.span_id for it in (page, child)] == [
+        it.context.span_id for it in (parent, page)
+    ]
+    assert all(it.status.is_ok and not it.events for it in spans)
 
 
 def test_without_opentelemetry_a_traceparent_is_passed_on(rig: Rig) -> None:

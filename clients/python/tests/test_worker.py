@@ -7,7 +7,7 @@ from contextvars import ContextVar
 from decimal import Decimal
 from functools import partial, wraps
 from queue import SimpleQueue
-from typing import Any
+from typing import Any, cast
 
 import pytest
 from rig import WAIT_SECONDS, Rig, eventually, next_line
@@ -229,7 +229,9 @@ def test_a_function_of_a_lost_stream_keeps_its_slot_and_settles_nothing(rig: Rig
     first = running.get()
     proxy.cut()
     first.cancelled.wait()
-    eventually(lambda: " is ready" in rig.explain(ticket.id) and first._stream._is_open)
+    eventually(
+        lambda: " is ready" in rig.explain(ticket.id) and cast(_WorkStream, first._stream)._is_open
+    )
     may_return.set()
     assert ticket.result() == [2, True]
 
@@ -381,4 +383,4 @@ def test_a_worker_with_a_free_slot_is_not_stuck(rig: Rig, monkeypatch: pytest.Mo
     for attempt, is_stuck in [(running.get(), False), (running.get(), True)]:
         tickets[attempt.ticket].cancel()
         attempt.cancelled.wait()
-        assert (attempt._stream.check_for_hangs() is not None) == is_stuck
+        assert (cast(_WorkStream, attempt._stream).check_for_hangs() is not None) == is_stuck

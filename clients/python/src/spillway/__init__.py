@@ -6,6 +6,8 @@ to the logger `spillway`.
 """
 
 from spillway._add_options import AddOptions
+from spillway._admin import ItemFilter
+from spillway._attempt import Attempt, current_attempt
 from spillway._contract import Contract, JsonContract, ProtobufContract
 from spillway._demand import (
     AsyncDemand,
@@ -17,13 +19,24 @@ from spillway._errors import (
     AcceptedAdd,
     AddManyError,
     FailedAdd,
+    Interrupted,
     RejectError,
     RetryableError,
     SpillwayError,
     WorkerError,
 )
-from spillway._items import Failure, ItemStatus, Outcome
-from spillway._worker import Attempt, Worker, current_attempt
+from spillway._items import (
+    BatchResult,
+    BatchStatus,
+    BulkResult,
+    Failure,
+    ItemCounts,
+    ItemPage,
+    ItemStatus,
+    Outcome,
+    RedriveResult,
+)
+from spillway._worker import Worker
 
 __all__ = [
     "AcceptedAdd",
@@ -32,14 +45,22 @@ __all__ = [
     "AsyncDemand",
     "AsyncTicket",
     "Attempt",
+    "BatchResult",
+    "BatchStatus",
+    "BulkResult",
     "Contract",
     "Demand",
     "FailedAdd",
     "Failure",
+    "Interrupted",
+    "ItemCounts",
+    "ItemFilter",
+    "ItemPage",
     "ItemStatus",
     "JsonContract",
     "Outcome",
     "ProtobufContract",
+    "RedriveResult",
     "RejectError",
     "RetryableError",
     "SpillwayError",

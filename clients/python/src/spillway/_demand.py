@@ -10,11 +10,22 @@ from typing import Any, ClassVar, Generic, Self, TypeVar, Unpack, cast
 
 from spillway._add_many import ManyAdds
 from spillway._add_options import AddOptions, check_add_options, encode_add, pop_traceparent
+from spillway._admin import Admin, ItemFilter, OnProgress
 from spillway._contract import Contract, JsonContract, Request, Result
 from spillway._errors import SpillwayError, check_option, check_seconds, cut
 from spillway._flows import Flow, Wait, run, run_async
 from spillway._forks import forked_error, is_loading_in_uwsgi, this_process
-from spillway._items import ItemStatus, Outcome, read_outcome, read_status
+from spillway._items import (
+    BatchStatus,
+    BulkResult,
+    ItemCounts,
+    ItemPage,
+    ItemStatus,
+    Outcome,
+    RedriveResult,
+    read_outcome,
+    read_status,
+)
 from spillway._producer import Call, Entry, Producer, closed_error
 from spillway._sql import STATEMENT, Connection, parameters_of, raising_refusals, ticket_of
 from spillway._stream import MAX_COMMAND_BYTES, check_connection, socket_path
@@ -464,6 +475,87 @@ class Demand(_Demand[Request, Result]):
         """
         return run(self._lookup(id))
 
+    def counts(self, **filter: Unpack[ItemFilter]) -> ItemCounts:
+        """Counts the items that match the filter, by their states.
+
+        With `Memory` and `Disk`, this call and the following ones cover only the queue of this pod.
+
+        Raises:
+            SpillwayError: `INVALID_ARGUMENT`, or what `lookup` raises.
+        """
+        return run(Admin(self._call).counts(filter))
+
+    def list(
+        self, *, limit: int = 100, cursor: str | None = None, **filter: Unpack[ItemFilter]
+    ) -> ItemPage[Request, Result]:
+        """Returns a page of the items that match the filter. It raises like `counts`.
+
+        Args:
+            limit: From 1 to 1,000. A page has fewer items if their payloads are large.
+            cursor: `next` of the page before.
+            **filter: See `ItemFilter`.
+        """
+        return run(Admin(self._call).list(self._contract, filter, limit, cursor))
+
+    def pause(self) -> bool:
+        """Lets no further item start until `resume`. Returns whether that has changed anything."""
+        return run(Admin(self._call).set_paused(True))
+
+    def resume(self) -> bool:
+        """Ends a `pause`, but not `spec.paused`. Returns whether that has changed anything."""
+        return run(Admin(self._call).set_paused(False))
+
+    def cancel_many(
+        self,
+        *,
+        limit: int | None = None,
+        on_progress: OnProgress | None = None,
+        **filter: Unpack[ItemFilter],
+    ) -> BulkResult:
+        """Cancels the open items that match the filter, and that existed when the call began.
+
+        It works in slices, so the queue goes on. If it raises, the earlier slices have taken
+        effect. With only a `batch_id`, it also seals that batch.
+
+        Args:
+            limit: The most items to change.
+            on_progress: Gets the number of changed items after each slice. Raise in it to stop.
+            **filter: See `ItemFilter`. An empty one needs `all=True`.
+
+        Raises:
+            SpillwayError: `INVALID_ARGUMENT`, or what `lookup` raises.
+        """
+        return run(Admin(self._call).change("cancel", filter, limit, on_progress))
+
+    def redrive_many(
+        self,
+        *,
+        limit: int | None = None,
+        on_progress: OnProgress | None = None,
+        restart: bool = False,
+        **filter: Unpack[ItemFilter],
+    ) -> RedriveResult:
+        """Tries the dead items again that match the filter. It works like `cancel_many`.
+
+        They keep their saved steps, unless `restart` is True. With `state="delayed"`, it starts the
+        items that wait for a retry.
+        """
+        return run(Admin(self._call).redrive(filter, limit, on_progress, restart))
+
+    def discard_many(
+        self,
+        *,
+        limit: int | None = None,
+        on_progress: OnProgress | None = None,
+        **filter: Unpack[ItemFilter],
+    ) -> BulkResult:
+        """Deletes the dead items that match the filter. It works like `cancel_many`."""
+        return run(Admin(self._call).change("discard", filter, limit, on_progress))
+
+    def lookup_batch(self, id: str) -> BatchStatus | None:
+        """Reads a batch whose items are in this Demand. Returns None if the queue has none."""
+        return run(Admin(self._call).lookup_batch(id))
+
     def close(self, grace_seconds: float = 0) -> None:
         """Waits up to `grace_seconds` for the outcomes that somebody wants, and disconnects.
 
@@ -529,6 +621,59 @@ class AsyncDemand(_Demand[Request, Result]):
     async def lookup(self, id: str) -> ItemStatus[Request, Result] | None:
         """Reads an item like `Demand.lookup`."""
         return await run_async(self._lookup(id))
+
+    async def counts(self, **filter: Unpack[ItemFilter]) -> ItemCounts:
+        """Counts items like `Demand.counts`."""
+        return await run_async(Admin(self._call).counts(filter))
+
+    async def list(
+        self, *, limit: int = 100, cursor: str | None = None, **filter: Unpack[ItemFilter]
+    ) -> ItemPage[Request, Result]:
+        """Lists items like `Demand.list`."""
+        return await run_async(Admin(self._call).list(self._contract, filter, limit, cursor))
+
+    async def pause(self) -> bool:
+        """Pauses the queue like `Demand.pause`."""
+        return await run_async(Admin(self._call).set_paused(True))
+
+    async def resume(self) -> bool:
+        """Resumes the queue like `Demand.resume`."""
+        return await run_async(Admin(self._call).set_paused(False))
+
+    async def cancel_many(
+        self,
+        *,
+        limit: int | None = None,
+        on_progress: OnProgress | None = None,
+        **filter: Unpack[ItemFilter],
+    ) -> BulkResult:
+        """Cancels items like `Demand.cancel_many`."""
+        return await run_async(Admin(self._call).change("cancel", filter, limit, on_progress))
+
+    async def redrive_many(
+        self,
+        *,
+        limit: int | None = None,
+        on_progress: OnProgress | None = None,
+        restart: bool = False,
+        **filter: Unpack[ItemFilter],
+    ) -> RedriveResult:
+        """Redrives items like `Demand.redrive_many`."""
+        return await run_async(Admin(self._call).redrive(filter, limit, on_progress, restart))
+
+    async def discard_many(
+        self,
+        *,
+        limit: int | None = None,
+        on_progress: OnProgress | None = None,
+        **filter: Unpack[ItemFilter],
+    ) -> BulkResult:
+        """Discards items like `Demand.discard_many`."""
+        return await run_async(Admin(self._call).change("discard", filter, limit, on_progress))
+
+    async def lookup_batch(self, id: str) -> BatchStatus | None:
+        """Reads a batch like `Demand.lookup_batch`."""
+        return await run_async(Admin(self._call).lookup_batch(id))
 
     async def close(self, grace_seconds: float = 0) -> None:
         """Disconnects like `Demand.close`."""

@@ -3,6 +3,8 @@
 import json
 import re
 import reprlib
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from numbers import Integral, Real
 from typing import Any, cast
@@ -127,6 +129,23 @@ class RetryableError(_CodedError):
         self.hold_key_ms = (
             None if hold_key_seconds is None else to_ms("hold_key_seconds", hold_key_seconds)
         )
+
+
+class Interrupted(BaseException):
+    """The attempt is over: its item sleeps, has gone back to its queue, or is dead.
+
+    Steps, sleeps and batches raise it. Let it pass. Catching it changes nothing: later steps raise
+    it again, and the function's result or error is ignored.
+    """
+
+
+@contextmanager
+def refusing_arguments() -> Iterator[None]:
+    """Makes the checks in the block raise what the sidecar would."""
+    try:
+        yield
+    except ValueError as cause:
+        raise SpillwayError("INVALID_ARGUMENT", f"An argument is not valid: {cause}.") from None
 
 
 def check_option(name: str, value: object, is_valid: bool, wanted: str) -> None:

@@ -1,4 +1,4 @@
-"""The values that describe items to a program."""
+"""The values that describe items and batches to a program."""
 
 from collections.abc import Callable
 from contextlib import suppress
@@ -74,6 +74,88 @@ class ItemStatus(Generic[Request, Result]):
     request: Request | None = field(repr=False)
     failure: Failure | None
     outcome: Outcome[Result] | None
+
+
+@dataclass(frozen=True)
+class ItemPage(Generic[Request, Result]):
+    """A page of a list.
+
+    Attributes:
+        items: The oldest comes first.
+        next: The `cursor` of the next page, or None if this is the last.
+    """
+
+    items: list[ItemStatus[Request, Result]]
+    next: str | None
+
+
+@dataclass(frozen=True)
+class ItemCounts:
+    """The number of items in each state. Items that have ended count while they are retained."""
+
+    ready: int
+    leased: int
+    delayed: int
+    done: int
+    dead: int
+    cancelled: int
+    expired: int
+
+
+@dataclass(frozen=True)
+class BulkResult:
+    """The number of items that a call has changed."""
+
+    changed: int
+
+
+@dataclass(frozen=True)
+class RedriveResult(BulkResult):
+    """The result of `redrive_many`.
+
+    Attributes:
+        skipped: The dead items that stay dead, because their unique keys have newer requests.
+        is_full: Some items stay dead, because the queue or their fairness key is full.
+    """
+
+    skipped: int
+    is_full: bool
+
+
+@dataclass(frozen=True)
+class BatchResult:
+    """How the items of a batch have ended.
+
+    Attributes:
+        id: A filter takes it as `batch_id`.
+        added: The items of all pages.
+        done: They have a result.
+        dead: They are dead, or were discarded.
+        cancelled: They were cancelled.
+        expired: Their deadline has passed.
+        was_cancelled: The batch was cancelled as a whole, so pages may be missing.
+    """
+
+    id: str
+    added: int
+    done: int
+    dead: int
+    cancelled: int
+    expired: int
+    was_cancelled: bool
+
+
+@dataclass(frozen=True)
+class BatchStatus(BatchResult):
+    """A batch at the moment of its lookup. It has ended when it is sealed and no item is open.
+
+    Attributes:
+        open: The items that are ready, delayed or leased.
+        is_sealed: No page follows.
+    """
+
+    open: int
+    is_sealed: bool
 
 
 def read_status(

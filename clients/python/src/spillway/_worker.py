@@ -30,12 +30,12 @@ from contextlib import (
     contextmanager,
     suppress,
 )
-from contextvars import Context, ContextVar, copy_context
-from datetime import UTC, datetime
+from contextvars import copy_context
 from functools import partial
 from typing import Any, ClassVar, NamedTuple, Protocol, TypeVar, overload
 
 from spillway import _forks
+from spillway._attempt import Attempt, Handler, current
 from spillway._awaitables import await_in_thread, resolve
 from spillway._contract import Contract, JsonContract, Request, Result
 from spillway._errors import (
@@ -44,9 +44,9 @@ from spillway._errors import (
     SpillwayError,
     check_option,
     check_seconds,
-    cut,
     encode_error,
 )
+from spillway._steps import STOPPED
 from spillway._stream import MAX_COMMAND_BYTES, Stream, check_connection, log, socket_path
 from spillway._tracing import span
 from spillway.app.v1 import work_pb2 as pb
@@ -64,90 +64,19 @@ _MAX_WARNED_KINDS = 1_000
 _EXIT_SECONDS = 5.0
 """How long a stuck worker's process may take to exit by itself."""
 
-_current: ContextVar["Attempt"] = ContextVar("spillway.attempt")
-
-
-class Attempt:
-    """One attempt at an item. `current_attempt()` returns it.
-
-    Attributes:
-        ticket: The id of the item, the same in every attempt.
-        kind: The `kind` of its add, or None.
-        batch_id: The batch that has added it, or None.
-        capability: The name of the Capability.
-        number: From 1.
-        is_last_attempt: If this attempt fails, the item is dead, because the Demand's
-            `retry.maxAttempts` is reached.
-        holds: How often the item was failed with `hold_key_seconds`. `number` does not count those.
-        scheduled_at: The time of the item's schedule, or its `run_at`, in UTC. Otherwise None.
-        deadline_seconds: The time that the item had left when it arrived, if it has a deadline.
-        traceparent: The W3C trace context of the add.
-        cancelled: Set when the work is of no use any more, because the producer has cancelled
-            the item, its lease has ended, or the grace of a shutdown is over. A plain function
-            should then raise any exception. An `async` function gets `CancelledError`.
-    """
-
-    def __init__(self, stream: "_WorkStream", item: pb.Item, handler: "_Handler") -> None:
-        self.ticket = item.ticket
-        self.kind = item.kind or None
-        self.batch_id = item.batch or None
-        self.capability: str = stream._name
-        self.number = item.attempt
-        self.is_last_attempt = item.is_last_attempt
-        self.holds = item.holds
-        self.scheduled_at = (
-            datetime.fromtimestamp(item.scheduled_epoch_ms / 1000, UTC)
-            if item.HasField("scheduled_epoch_ms")
-            else None
-        )
-        self.deadline_seconds = item.deadline_ms / 1000 if item.HasField("deadline_ms") else None
-        self.traceparent = item.traceparent or None
-        self.cancelled = threading.Event()
-        self._stream, self._item, self._handler = stream, item, handler
-        self._interrupt: Callable[[], object] | None = None
-        self._thread_id = 0
-        self._cancelled_at: float | None = None
-        self._is_hung = False
-
-    def progress(self, text: str) -> None:
-        """Reports one line of at most 256 characters, which `spillway explain` shows."""
-        if self._stream.is_inherited():
-            raise _forks.forked_error("The attempt", "Report its progress there.")
-        self._stream.report(self, cut(" ".join(text.splitlines()), 256))
-
-    def _cancel(self) -> None:
-        if not self.cancelled.is_set():
-            self._cancelled_at = time.monotonic()
-            self.cancelled.set()
-            if self._interrupt is not None:
-                with suppress(RuntimeError):  # The event loop is closed.
-                    self._interrupt()
-
-
-def current_attempt() -> Attempt:
-    """Returns the attempt that the calling function works on. Elsewhere it raises `LookupError`."""
-    return _current.get()
-
 
 _Middleware = Callable[
     [Any, Attempt], AbstractContextManager[Any] | AbstractAsyncContextManager[Any]
 ]
 
 
-class _Handler(NamedTuple):
-    function: Callable[[Any], Any]
-    contract: Contract
-    context: Context
-    is_async: bool
-
-
 class _Capability(NamedTuple):
     description: pb.Contract
     concurrency: int | None
-    handlers: Mapping[str | None, _Handler]
+    handlers: Mapping[str | None, Handler]
     """By kind. The one under None is the only one, and gets all kinds."""
 
-    def handler_of(self, kind: str) -> _Handler | None:
+    def handler_of(self, kind: str) -> Handler | None:
         return self.handlers.get(None) or self.handlers.get(kind)
 
 
@@ -182,6 +111,16 @@ class _WorkStream(Stream):
             if self._unsettled.get(delivery) is attempt:
                 self._progress[delivery] = progress
                 self._sendable.notify()
+
+    def is_closing(self) -> bool:
+        return self._stopping.is_set()
+
+    def now_epoch_ms(self) -> int:
+        return time.time_ns() // 1_000_000
+
+    def save(self, delivery: int, checkpoint: bytes) -> None:
+        save = pb.Save(delivery=delivery, checkpoint=checkpoint)
+        self._send(pb.WorkRequest(commands=[pb.WorkCommand(save=save)]))
 
     def check_for_hangs(self) -> SpillwayError | None:
         """Warns of each hung function once. Returns an error if they have filled all slots."""
@@ -270,6 +209,8 @@ class _WorkStream(Stream):
                 case "cancellation":
                     if cancelled := self._unsettled.get(event.cancellation.delivery):
                         cancelled._cancel()
+                case "saved":
+                    self._take_saved(event.saved)
                 case "refused":
                     ticket, refusal = event.refused.ticket, event.refused.refusal
                     message = "The outcome of item %s was refused. %s: %s"
@@ -284,6 +225,12 @@ class _WorkStream(Stream):
             self._start_threads(for_threads)
         if for_tasks := [it for it in attempts if it._handler.is_async]:
             self._loop.call_soon_threadsafe(self._start_tasks, for_tasks)
+
+    def _take_saved(self, saved: pb.Saved) -> None:
+        if (attempt := self._unsettled.get(saved.delivery)) and attempt._steps is not None:
+            attempt._steps.take_saved(saved)
+            if attempt._settlement is not None:
+                self._settle(attempt, attempt._settlement)
 
     def _refuse_kind(self, item: pb.Item) -> None:
         settle = pb.Settle(delivery=item.delivery, unknown_kind=True)
@@ -414,6 +361,8 @@ class _WorkStream(Stream):
     def _complete(self, attempt: Attempt, settle: pb.Settle, result: Any) -> None:
         if self.is_inherited():
             _forks.leave_child(None)
+        if attempt._is_over():
+            return
         try:
             payload = attempt._handler.contract.encode_result(result)
         except Exception as cause:
@@ -435,16 +384,20 @@ class _WorkStream(Stream):
     def _attempting(self, attempt: Attempt) -> Iterator[pb.Settle]:
         """Settles the attempt exactly once, whatever the block raises."""
         settle = pb.Settle()
-        _current.set(attempt)
+        current.set(attempt)
         try:
             with span("process", self._name, attempt.traceparent) as traced:
                 traced.ticket = attempt.ticket
-                yield settle
+                try:
+                    yield settle
+                except BaseException:
+                    if self.is_inherited() or not attempt._is_over():
+                        raise
         except BaseException as error:
             if self.is_inherited():
                 _forks.leave_child(error)
             if attempt.cancelled.is_set():
-                settle = pb.Settle(release="The work on the item was stopped.")
+                settle = pb.Settle(release=STOPPED)
             elif isinstance(error, RejectError):
                 settle = pb.Settle(reject=encode_error(error))
             elif isinstance(error, RetryableError):
@@ -460,14 +413,17 @@ class _WorkStream(Stream):
                 settle = pb.Settle(fail=pb.Fail(error=encode_error(error)))
         with self.lock:
             self._running.remove(attempt)
-            self._settle(attempt, settle)
+            self._settle(attempt, attempt._finish() or settle)
             self._sendable.notify()
             self._idle.notify()
 
     def _settle(self, attempt: Attempt, settle: pb.Settle) -> None:
+        """Sends the attempt's first settlement, as soon as no save is in flight."""
+        attempt._settlement = settle = attempt._settlement or settle
         settle.delivery = attempt._item.delivery
+        is_saving = attempt._steps is not None and attempt._steps.is_saving
         # A later stream uses the same numbers for other attempts.
-        if self._unsettled.get(settle.delivery) is attempt:
+        if self._unsettled.get(settle.delivery) is attempt and not is_saving:
             del self._unsettled[settle.delivery]
             self._send(pb.WorkRequest(commands=[pb.WorkCommand(settle=settle)]))
 
@@ -569,7 +525,7 @@ class Worker:
                 is_async = any(
                     map(inspect.iscoroutinefunction, (function, type(function).__call__))
                 )
-                handlers[its_kind] = _Handler(function, own, copy_context(), is_async)
+                handlers[its_kind] = Handler(function, own, copy_context(), is_async)
             shared = known.concurrency or concurrency
             if own.description != known.description or concurrency not in (None, shared):
                 raise ValueError(f"All kinds of {name} must have one contract and one concurrency.")

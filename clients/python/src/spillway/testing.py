@@ -1,62 +1,40 @@
 """Tests an application without a sidecar: it records adds, and runs functions in this process.
 
-There is no queue and no clock here. Keys, priorities, deadlines and limits have no effect.
+Only sleeps and batches follow its clock. Keys, priorities, deadlines and limits have no effect.
 """
 
 import asyncio
 import inspect
-import secrets
+import json
+import math
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from contextvars import Context, copy_context
-from dataclasses import dataclass, field
+from dataclasses import dataclass
+from datetime import UTC, datetime
 from typing import Any, Self, cast
 
-from spillway._add_options import AddOptions
-from spillway._awaitables import await_in_thread, resolve
+from spillway._attempt import Attempt
 from spillway._demand import _Demand
-from spillway._errors import RejectError, SpillwayError
-from spillway._items import Outcome, read_outcome
+from spillway._errors import RejectError, SpillwayError, check_seconds
+from spillway._flows import Flow, Wait, run, run_async
 from spillway._producer import Call, Entry, Producer
-from spillway._worker import Attempt, Worker, _WorkStream
+from spillway._steps import sort_of
+from spillway._test_queue import AddedItem, Queues, await_in, block_on, unknown_error
+from spillway._worker import Worker, _WorkStream
 from spillway.app.v1 import work_pb2 as pb
 
-__all__ = ["AddedItem", "Environment"]
+__all__ = ["AddedItem", "Environment", "PlannedCrash"]
 
 _MAX_ADDED_IN_RUN = 10_000
+_MAX_AWAITED_ATTEMPTS = 10_000
 
 
 @dataclass
-class AddedItem:
-    """An item that the application has added.
+class PlannedCrash:
+    """The end of an attempt that `crash_after_step` has planned. Assert its `has_happened`."""
 
-    Attributes:
-        ticket: The id of the item.
-        request: The request as a worker gets it.
-        options: The options of the add that were not None, except for `watch`.
-        state: One of the states of `ItemStatus`. It is `ready` while it waits for a run.
-        attempts: The attempts that have begun.
-        outcome: None until the item has finished.
-    """
-
-    ticket: str
-    request: Any
-    options: AddOptions
-    _demand: _Demand[Any, Any] = field(repr=False)
-    _entry: Entry = field(repr=False)
-    _add: pb.Add = field(repr=False)
-    state: str = "ready"
-    attempts: int = 0
-    outcome: Outcome[Any] | None = None
-
-    def _end(self, state: str, **kind: Any) -> object:
-        """Calls `on_outcome`. Returns an awaitable if that has not finished."""
-        self._entry.end = sent = pb.Outcome(ticket=self.ticket, run=1, **kind)
-        self.state, self.outcome = state, read_outcome(sent, self._demand._contract.decode_result)
-        handler, context = self._demand._on_outcome, self._demand._context.copy()
-        returned = None if handler is None else context.run(handler, self.outcome)
-        return _await_in(context, returned) if inspect.isawaitable(returned) else None
+    step: str
+    has_happened: bool = False
 
 
 class Environment:
@@ -71,7 +49,8 @@ class Environment:
 
     def __init__(self, *workers: Worker, max_attempts: int | None = None) -> None:
         self.workers, self.max_attempts = list(workers), max_attempts
-        self._items: list[AddedItem] = []
+        self._queues = Queues()
+        self._crashes: list[PlannedCrash] = []
 
     def __enter__(self) -> Self:
         self._outer = _Demand._stand_in, Worker._stand_in
@@ -82,37 +61,106 @@ class Environment:
     def __exit__(self, *_: object) -> None:
         _Demand._stand_in, Worker._stand_in = self._outer
 
+    @property
+    def now(self) -> datetime:
+        """The time of the clock that sleeps and batches use. `time.time` is not changed."""
+        return datetime.fromtimestamp(self._queues.now_epoch_ms / 1000, UTC)
+
     def added(self, demand: _Demand[Any, Any] | str) -> list[AddedItem]:
         """Lists the items of a Demand, or of its name, in the order of their adds."""
         name = demand if isinstance(demand, str) else demand.name
-        return [item for item in self._items if item._demand.name == name]
+        return [item for item in self._queues.items if item._demand.name == name]
+
+    def crash_after_step(self, name: str) -> PlannedCrash:
+        """Ends the next attempt that saves the result of this step or batch, just after the save.
+
+        The attempt fails with the code `CRASHED`, which is not raised in the test.
+        """
+        self._crashes.append(crash := PlannedCrash(name))
+        return crash
 
     def run(self) -> None:
         """Makes one attempt at each waiting item that has a worker, in this thread.
 
-        It also runs the items that those add, unless they have a delay or `run_at`.
+        It also runs the items that those add, unless they have a delay or `run_at`. The clock
+        stands still, so an item that sleeps does not run.
 
         Raises:
             Exception: The first that a function has raised, other than `RejectError`. The other
                 items have run, and the failed one waits for the next run, unless it is dead.
         """
-        errors = [self._attempt(item) for item in self._due()]
-        _raise_first(errors)
+        run(self._advance(0))
 
     async def run_async(self) -> None:
         """Is like `run`, but `async` functions run in this event loop, and others in a thread."""
-        errors = [await self._attempt_async(item) for item in self._due()]
-        _raise_first(errors)
+        await run_async(self._advance(0))
+
+    def advance(self, seconds: float) -> None:
+        """Moves the clock. It calls `run` at first, and at each time at which an item wakes.
+
+        The parent of a batch wakes after 0.1 s, and later after a tenth of the batch's age. If a
+        run raises, the clock stays at its time.
+        """
+        run(self._advance(seconds))
+
+    async def advance_async(self, seconds: float) -> None:
+        """Is like `advance`, with `run_async`."""
+        await run_async(self._advance(seconds))
+
+    def _advance(self, seconds: float) -> Flow[None]:
+        check_seconds("seconds", seconds)
+        queues = self._queues
+        end_epoch_ms = queues.now_epoch_ms + math.ceil(seconds * 1000)
+        while True:
+            errors = []
+            for item in self._due():
+                errors.append((yield self._attempt(item)))
+            if error := next((it for it in errors if it is not None), None):
+                raise error
+            wakes = (it._wake_epoch_ms for it in queues.items if it.state == "delayed")
+            wake_epoch_ms = min(wakes, default=end_epoch_ms + 1)
+            queues.move_clock(min(wake_epoch_ms, end_epoch_ms))
+            if wake_epoch_ms > end_epoch_ms:
+                return
+
+    def _finish(self, item: AddedItem) -> Flow[None]:
+        """Runs an item and its batches to their end, and skips the time for which they sleep."""
+        name = item._demand.name
+        for _ in range(_MAX_AWAITED_ATTEMPTS):
+            if item.state == "delayed":
+                for child in self._open_children(item):
+                    yield from self._finish(child)
+                self._queues.move_clock(item._wake_epoch_ms)
+            if item.outcome is not None:
+                return
+            if item.state == "leased":
+                raise TimeoutError(f"The item of the Demand {name} is already running.")
+            if name in self._queues.paused:
+                raise TimeoutError(f"The Demand {name} is paused, so the outcome would never come.")
+            if self._runner(item) is None:
+                raise TimeoutError(
+                    f"No worker has the contract of the Demand {name} and the item's kind, so the "
+                    "outcome would never come. Append one to `workers` of the test environment."
+                )
+            if error := (yield self._attempt(item)):
+                raise error
+        raise TimeoutError(f"The item has woken {_MAX_AWAITED_ATTEMPTS} times. Is it endless?")
+
+    def _open_children(self, parent: AddedItem) -> list[AddedItem]:
+        in_batches = ((it, it.batch_id) for it in self._queues.items if it.outcome is None)
+        return [it for it, id in in_batches if id and id.split(".")[1] == parent.ticket]
 
     def _due(self) -> Iterator[AddedItem]:
-        old_count = len(self._items)
+        old_count, added_count = len(self._queues.items), 0
         # The list grows during the loop.
-        for index, item in enumerate(self._items):
-            if index >= old_count + _MAX_ADDED_IN_RUN:
+        for index, item in enumerate(self._queues.items):
+            added_count += index >= old_count and item.batch_id is None
+            if added_count > _MAX_ADDED_IN_RUN:
                 raise RuntimeError(f"One run has added {_MAX_ADDED_IN_RUN} items. Is it endless?")
             is_later = index >= old_count and (item._add.delay_ms or item._add.run_at_epoch_ms)
             is_new = index < old_count or item.attempts == 0
-            if item.state == "ready" and is_new and not is_later and self._runner(item):
+            is_ready = item.state == "ready" and item._demand.name not in self._queues.paused
+            if is_ready and is_new and not is_later and self._runner(item):
                 yield item
 
     def _runner(self, item: AddedItem) -> "_Runner | None":
@@ -125,66 +173,101 @@ class Environment:
                     return _Runner("", name, capability, worker._middleware)
         return None
 
-    def _attempt(self, item: AddedItem) -> BaseException | None:
+    def _attempt(self, item: AddedItem) -> Wait:
+        """Its result is the exception that the test must get, or None."""
         runner = cast(_Runner, self._runner(item))
-        attempt = runner.begin(item, self.max_attempts)
-        context = attempt._handler.context.copy()
-        if attempt._handler.is_async:
-            _block_on(_await_in(context, runner._work_async(attempt)))
-        else:
-            context.run(runner._work_plain, attempt)
-        _block_on(runner.end(item))
-        return runner.error
+        attempt = runner.begin(self, item)
+        context, is_async = attempt._handler.context.copy(), attempt._handler.is_async
 
-    async def _attempt_async(self, item: AddedItem) -> BaseException | None:
-        runner = cast(_Runner, self._runner(item))
-        runner._loop = asyncio.get_running_loop()
-        attempt = runner.begin(item, self.max_attempts)
-        context = attempt._handler.context.copy()
-        if attempt._handler.is_async:
-            await _await_in(context, runner._work_async(attempt))
-        else:
-            await asyncio.to_thread(context.run, runner._work_plain, attempt)
-        if inspect.isawaitable(returned := runner.end(item)):
-            await returned
-        return runner.error
+        def block() -> BaseException | None:
+            if is_async:
+                block_on(await_in(context, runner._work_async(attempt)))
+            else:
+                context.run(runner._work_plain, attempt)
+            block_on(runner.end())
+            return runner.error
+
+        async def suspend() -> BaseException | None:
+            runner._loop = asyncio.get_running_loop()
+            if is_async:
+                await await_in(context, runner._work_async(attempt))
+            else:
+                await asyncio.to_thread(context.run, runner._work_plain, attempt)
+            if inspect.isawaitable(returned := runner.end()):
+                await returned
+            return runner.error
+
+        return Wait(block, suspend)
 
 
 class _Runner(_WorkStream):
     """Makes one attempt with a worker's own code. Its stream is never started."""
 
     error: BaseException | None = None
+    _crash: PlannedCrash | None = None
 
-    def begin(self, item: AddedItem, max_attempts: int | None) -> Attempt:
+    def begin(self, environment: Environment, item: AddedItem) -> Attempt:
+        self._environment, self._item, add = environment, item, item._add
         item.state, item.attempts = "leased", item.attempts + 1
-        add, self._is_last = item._add, max_attempts is not None and item.attempts >= max_attempts
+        self._max_attempts = add.max_attempts or environment.max_attempts or math.inf
+        self._first_checkpoint = item._checkpoint
         sent = pb.Item(
             ticket=item.ticket,
-            attempt=item.attempts,
-            is_last_attempt=self._is_last,
+            attempt=item._all_failures + 1,
+            is_last_attempt=item._failed_attempts + 1 >= self._max_attempts,
             request=add.request,
             kind=add.kind,
+            batch=item.batch_id,
+            checkpoint=item._checkpoint,
+            generation=item._generation,
             traceparent=add.traceparent,
             deadline_ms=add.deadline_ms or None,
             scheduled_epoch_ms=add.run_at_epoch_ms or None,
         )
         handler = self._capability.handler_of(add.kind)
         assert handler is not None
-        self._running.add(attempt := Attempt(self, sent, handler))
+        self._unsettled[0] = attempt = Attempt(self, sent, handler)
+        self._running.add(attempt)
         return attempt
 
-    def end(self, item: AddedItem) -> object:
+    def end(self) -> object:
         """Returns an awaitable if `on_outcome` has not finished."""
+        item, settled, now_epoch_ms = self._item, self._settled, self.now_epoch_ms()
         if item.outcome is not None:
             return None  # It was cancelled meanwhile.
-        if self._settled.HasField("complete"):
-            return item._end("done", result=self._settled.complete)
-        if self._settled.HasField("reject"):
-            return item._end("dead", error=self._settled.reject)
-        if self._is_last and not self._settled.fail.HasField("hold_key_ms"):
-            return item._end("dead", error=self._settled.fail.error)
-        item.state = "ready"
+        if item._checkpoint != self._first_checkpoint:
+            item._failed_attempts = 0
+        if self._crash is not None:
+            message = f'The test has ended the attempt after the step "{self._crash.step}".'
+            error = pb.ApplicationError(code="CRASHED", message=message, retryable=True)
+            settled = pb.Settle(fail=pb.Fail(error=error))
+        if settled.HasField("complete"):
+            return item._end("done", now_epoch_ms, result=settled.complete)
+        item._wake_epoch_ms = now_epoch_ms + settled.sleep.delay_ms
+        item.state = "delayed" if settled.sleep.delay_ms else "ready"
+        if settled.HasField("sleep") or settled.fail.HasField("hold_key_ms"):
+            return None
+        item._failed_attempts += 1
+        item._all_failures += 1
+        error = settled.reject if settled.HasField("reject") else settled.fail.error
+        if not error.retryable or item._failed_attempts >= self._max_attempts:
+            return item._end("dead", now_epoch_ms, error=error)
+        item._failure = {"code": error.code, "message": error.message}
+        item._failed_epoch_ms = now_epoch_ms
         return None
+
+    def now_epoch_ms(self) -> int:
+        return self._environment._queues.now_epoch_ms
+
+    def save(self, delivery: int, checkpoint: bytes) -> None:
+        item = self._item
+        planned = [it for it in self._environment._crashes if not it.has_happened]
+        new = _results_in(checkpoint) - _results_in(item._checkpoint) if planned else ()
+        item._checkpoint = checkpoint
+        if crash := next((it for it in planned if it.step in new), None):
+            self._crash, crash.has_happened = crash, True
+        has_ended = crash is not None or item.outcome is not None
+        self._take_saved(pb.Saved(refusal={"code": "STALE_LEASE"} if has_ended else None))
 
     @contextmanager
     def _attempting(self, attempt: Attempt) -> Iterator[pb.Settle]:
@@ -192,7 +275,7 @@ class _Runner(_WorkStream):
             try:
                 yield settle
             except BaseException as error:
-                self.error = None if isinstance(error, RejectError) else error
+                self.error = None if isinstance(error, RejectError) or attempt._is_over() else error
                 raise
 
     @contextmanager
@@ -207,92 +290,49 @@ class _Recorder:
     """Stands in for the `Producer` of a Demand."""
 
     def __init__(self, environment: Environment, demand: _Demand[Any, Any]) -> None:
-        self._environment, self._demand, self._items = environment, demand, environment._items
+        self._environment, self._demand, self._queues = environment, demand, environment._queues
 
     def is_inherited(self) -> bool:
         return False
 
     def add(self, entry: Entry) -> None:
-        add, entry.add, entry.ticket = cast(pb.Add, entry.add), None, secrets.token_urlsafe(16)
-        request = self._demand._contract.decode_request(add.request)
-        options = cast(AddOptions, {k: v for k, v in entry.options.items() if v is not None})
-        options.pop("watch", None)
-        self._items.append(AddedItem(entry.ticket, request, options, self._demand, entry, add))
+        self._queues.add(self._demand, entry)
 
     def watch(self, ticket: str, known: Entry | None) -> Entry:
-        if item := self._item_of(ticket):
+        if item := self._queues.find(self._demand.name, ticket):
             return item._entry
         entry = Entry(None)
-        entry.end = _unknown_error()
+        entry.end = unknown_error()
         return entry
 
     def abandon(self, entries: list[Entry]) -> None:
         """Has nothing to do, because no add waits."""
 
     def call(self, call: Call) -> None:
-        cancels = call.message.HasField("cancel")
-        if (item := self._item_of(call.message.lookup or call.message.cancel)) is None:
-            call.response = _unknown_error()
-            return
-        if cancels and item.outcome is None:
-            system = {"code": "CANCELLED", "message": "The producer cancelled the item."}
-            _block_on(item._end("cancelled", system=system))
-        if cancels and item.state != "cancelled":
-            call.response = SpillwayError("ALREADY_ENDED", "The item has already ended.")
-            return
-        call.response = pb.Called(
-            item=pb.ItemStatus(
-                state=item.state,
-                attempts=item.attempts,
-                failed_attempts=max(0, item.attempts - (item.state in ("leased", "done"))),
-                outcome=cast(pb.Outcome | None, item._entry.end),
-            )
-        )
+        try:
+            call.response = self._queues.respond(self._demand, call)
+        except SpillwayError as refusal:
+            call.response = refusal
 
     def wait(self, entry: Entry, is_done: Callable[[], bool], timeout: float | None) -> bool:
         if not is_done():
-            _raise_first([self._environment._attempt(self._awaited(entry))])
+            run(self._finish(entry))
         return True
 
     async def wait_async(self, entry: Entry, is_done: Callable[[], bool]) -> None:
         if not is_done():
-            _raise_first([await self._environment._attempt_async(self._awaited(entry))])
+            await run_async(self._finish(entry))
 
-    def _item_of(self, ticket: str) -> AddedItem | None:
-        item = next((it for it in reversed(self._items) if it.ticket == ticket), None)
-        return item if item and item._demand.name == self._demand.name else None
-
-    def _awaited(self, entry: Entry) -> AddedItem:
-        item = cast(AddedItem, self._item_of(entry.ticket))
-        if item.state == "leased":
-            raise TimeoutError(f"The item of the Demand {self._demand.name} is already running.")
-        if self._environment._runner(item) is None:
-            raise TimeoutError(
-                f"No worker has the contract of the Demand {self._demand.name}, so the outcome "
-                "would never come. Append one to `workers` of the test environment."
-            )
-        return item
+    def _finish(self, entry: Entry) -> Flow[None]:
+        item = cast(AddedItem, self._queues.find(self._demand.name, entry.ticket))
+        return self._environment._finish(item)
 
 
 def _route_of(contract: pb.Contract) -> tuple[str, str, str]:
     return contract.json, contract.request, contract.response
 
 
-def _unknown_error() -> SpillwayError:
-    return SpillwayError("UNKNOWN_TICKET", "The ticket is unknown.")
-
-
-async def _await_in(context: Context, value: object) -> None:
-    await asyncio.create_task(resolve(value), context=context)
-
-
-def _raise_first(errors: list[BaseException | None]) -> None:
-    if error := next((it for it in errors if it is not None), None):
-        raise error
-
-
-def _block_on(value: object) -> None:
-    """Awaits an awaitable in a new event loop. This thread may have one that cannot run now."""
-    if inspect.isawaitable(value):
-        with ThreadPoolExecutor(1) as executor:
-            executor.submit(copy_context().run, await_in_thread, value, None).result()
+def _results_in(checkpoint: bytes | None) -> set[str]:
+    """Returns the names of the steps and batches that have ended."""
+    entries = json.loads(checkpoint)["steps"] if checkpoint else []
+    return {it["name"] for it in entries if sort_of(it) == "step" or "result" in it}

@@ -1,0 +1,170 @@
+"""The calls that count, list and change the items of a Demand by a filter."""
+
+from collections.abc import Callable, Collection, Mapping
+from typing import Any, Literal, TypedDict
+
+from spillway._contract import Contract, Request, Result
+from spillway._errors import (
+    SpillwayError,
+    check_option,
+    check_seconds,
+    check_text,
+    check_whole,
+    refusing_arguments,
+)
+from spillway._flows import Flow, invoke
+from spillway._items import (
+    BatchStatus,
+    BulkResult,
+    ItemCounts,
+    ItemPage,
+    RedriveResult,
+    read_status,
+)
+from spillway.app.v1 import work_pb2 as pb
+
+OnProgress = Callable[[int], object]
+
+_TEXT_FIELDS = {
+    "state": "state",
+    "kind": "kind",
+    "batch_id": "batch",
+    "fairness_key": "fairness_key",
+    "code": "code",
+}
+
+
+class ItemFilter(TypedDict, total=False):
+    """Keyword arguments that select the items which match all of them.
+
+    A call that only reads ignores a field that is None. A call that changes items refuses it, so
+    that a missing value cannot select more items.
+    """
+
+    state: Literal["ready", "delayed", "leased", "done", "dead", "cancelled", "expired"] | None
+    """See `ItemStatus.state`."""
+    kind: str | None
+    """An empty string selects the items without a kind."""
+    batch_id: str | None
+    """The batch that has added the items."""
+    fairness_key: str | None
+    """An empty string selects the items without one."""
+    code: str | None
+    """The code of the item's error, or of its last attempt's."""
+    older_than_seconds: float | None
+    """The least time since the item ended, or else last failed, or else was added."""
+    ids: Collection[str] | None
+    """The ids of 1 to 1,000 tickets."""
+    all: bool | None
+    """True confirms that a call without another field shall change all items."""
+
+
+class Admin:
+    """The flows behind the methods of `Demand` and `AsyncDemand`, which describe them."""
+
+    def __init__(self, call: Callable[[pb.Call], Flow[pb.Called | SpillwayError]]) -> None:
+        self._call = call
+
+    def counts(self, filter: ItemFilter) -> Flow[ItemCounts]:
+        bulk = pb.Bulk(action="count", filter=_encode_filter(filter, changes=False))
+        totals = dict.fromkeys(pb.ItemCounts.DESCRIPTOR.fields_by_name, 0)
+        while True:
+            sent = (yield from self._ask(pb.Call(bulk=bulk))).slice
+            for field, count in sent.counts.ListFields():
+                totals[field.name] += count
+            if not sent.HasField("next"):
+                return ItemCounts(**totals)
+            bulk.cursor = sent.next
+
+    def list(
+        self,
+        contract: Contract[Request, Result],
+        filter: ItemFilter,
+        limit: int,
+        cursor: str | None,
+    ) -> Flow[ItemPage[Request, Result]]:
+        with refusing_arguments():
+            check_whole("limit", limit, 1, 1_000)
+            check_text("cursor", "" if cursor is None else cursor)
+        query = pb.ListItems(
+            filter=_encode_filter(filter, changes=False), limit=limit, cursor=cursor
+        )
+        page = (yield from self._ask(pb.Call(list=query))).page
+        return ItemPage([read_status(it, contract) for it in page.items], page.next or None)
+
+    def set_paused(self, is_paused: bool) -> Flow[bool]:
+        return (yield from self._ask(pb.Call(set_paused=is_paused))).has_changed
+
+    def change(
+        self, action: str, filter: ItemFilter, limit: int | None, on_progress: OnProgress | None
+    ) -> Flow[BulkResult]:
+        result = yield from self._change(pb.Bulk(action=action), filter, limit, on_progress)
+        return BulkResult(result.changed)
+
+    def redrive(
+        self, filter: ItemFilter, limit: int | None, on_progress: OnProgress | None, restart: bool
+    ) -> Flow[RedriveResult]:
+        with refusing_arguments():
+            check_option("restart", restart, isinstance(restart, bool), "True or False")
+        return self._change(pb.Bulk(action="redrive", restart=restart), filter, limit, on_progress)
+
+    def lookup_batch(self, id: str) -> Flow[BatchStatus | None]:
+        with refusing_arguments():
+            check_text("id", id)
+        batch = (yield from self._ask(pb.Call(batch=pb.BatchCall(id=id)))).batch
+        names = BatchStatus.__dataclass_fields__.keys() - {"id"}
+        return (
+            BatchStatus(id, **{it: getattr(batch, it) for it in names}) if batch.is_known else None
+        )
+
+    def _change(
+        self, bulk: pb.Bulk, filter: ItemFilter, limit: int | None, on_progress: OnProgress | None
+    ) -> Flow[RedriveResult]:
+        bulk.filter.CopyFrom(_encode_filter(filter, changes=True))
+        bulk.all = bool(filter.get("all"))
+        with refusing_arguments():
+            check_whole("limit", 0 if limit is None else limit, 0, 2**32 - 1)
+            is_valid = on_progress is None or callable(on_progress)
+            check_option("on_progress", on_progress, is_valid, "a function")
+        changed, skipped, is_full = 0, 0, False
+        while True:
+            if limit is not None:
+                bulk.limit = limit - changed
+            sent = (yield from self._ask(pb.Call(bulk=bulk))).slice
+            changed += sum(count for _, count in sent.counts.ListFields())
+            skipped, is_full = skipped + sent.skipped, is_full or sent.is_full
+            if on_progress is not None:
+                yield invoke(on_progress, changed)
+            if not sent.HasField("next") or changed == limit:
+                return RedriveResult(changed, skipped, is_full)
+            bulk.cursor = sent.next
+
+    def _ask(self, call: pb.Call) -> Flow[pb.Called]:
+        if isinstance(response := (yield from self._call(call)), SpillwayError):
+            raise response
+        return response
+
+
+def _encode_filter(filter: Mapping[str, Any], *, changes: bool) -> pb.ItemFilter:
+    if unknown := filter.keys() - ItemFilter.__optional_keys__:
+        raise TypeError(f"A filter has no field {unknown.pop()!r}")
+    sent = pb.ItemFilter()
+    with refusing_arguments():
+        for name, value in filter.items():
+            if value is None:
+                check_option(name, value, not changes, "a value, or be left out")
+            elif name == "all":
+                check_option(name, value, isinstance(value, bool), "True or False")
+            elif name == "older_than_seconds":
+                check_seconds(name, value)
+                sent.older_than_ms = value * 1000
+            elif name == "ids":
+                is_list = isinstance(value, Collection) and not isinstance(value, str)
+                check_option(name, value, is_list and 0 < len(value) <= 1_000, "1 to 1,000 ids")
+                for id in value:
+                    check_text("an id", id)
+                    sent.tickets.append(id)
+            else:
+                check_text(name, value)
+                setattr(sent, _TEXT_FIELDS[name], value)
+    return sent

@@ -1,0 +1,236 @@
+"""The attempt that a worker's function sees."""
+
+import asyncio
+import threading
+import time
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from contextlib import suppress
+from contextvars import Context, ContextVar
+from datetime import UTC, datetime
+from typing import Any, NamedTuple, Protocol, TypeVar, Unpack, overload
+
+from spillway import _forks
+from spillway._add_options import AddOptions
+from spillway._contract import Contract, Request
+from spillway._demand import AsyncDemand, Demand
+from spillway._errors import Interrupted, cut
+from spillway._flows import Flow, run, run_async
+from spillway._items import BatchResult
+from spillway._parent import Parent
+from spillway._steps import Steps, StepsHost
+from spillway.app.v1 import work_pb2 as pb
+
+_T = TypeVar("_T")
+_Page = tuple[Iterable[Request], object]
+"""The requests of a page, and the cursor of the next one."""
+
+current: ContextVar["Attempt"] = ContextVar("spillway.attempt")
+
+
+class Handler(NamedTuple):
+    """A function of the program, as it was registered."""
+
+    function: Callable[[Any], Any]
+    contract: Contract
+    context: Context
+    is_async: bool
+
+
+class _Host(StepsHost, Protocol):
+    _name: str
+    _loop: Any
+
+    def report(self, attempt: "Attempt", progress: str) -> None: ...
+
+
+class Attempt:
+    """One attempt at an item. `current_attempt()` returns it.
+
+    `step`, `sleep`, `save` and `batch` let a long job go on where its last attempt has stopped
+    (docs/steps.md). An `async` function awaits `step_async` and so on instead. They may run
+    concurrently, in threads or tasks, and raise `Interrupted` once the attempt is over. Their names
+    have 1 to 64 printable ASCII characters, and each is used once in an attempt. All that an item
+    saves has at most 64 KiB. A breach of these rules makes the item dead.
+
+    Attributes:
+        ticket: The id of the item, the same in every attempt.
+        kind: The `kind` of its add, or None.
+        batch_id: The batch that has added it, or None.
+        capability: The name of the Capability.
+        number: From 1.
+        is_last_attempt: If this attempt fails, the item is dead, because the Demand's
+            `retry.maxAttempts` is reached.
+        holds: How often the item was failed with `hold_key_seconds`. `number` does not count those.
+        scheduled_at: The time of the item's schedule, or its `run_at`, in UTC. Otherwise None.
+        deadline_seconds: The time that the item had left when it arrived, if it has a deadline.
+        traceparent: The W3C trace context of the add.
+        cancelled: Set when the work is of no use any more, because the producer has cancelled
+            the item, its lease has ended, or the grace of a shutdown is over. A plain function
+            should then raise any exception. An `async` function gets `CancelledError`.
+    """
+
+    def __init__(self, stream: _Host, item: pb.Item, handler: Handler) -> None:
+        self.ticket = item.ticket
+        self.kind = item.kind or None
+        self.batch_id = item.batch or None
+        self.capability: str = stream._name
+        self.number = item.attempt
+        self.is_last_attempt = item.is_last_attempt
+        self.holds = item.holds
+        self.scheduled_at = (
+            datetime.fromtimestamp(item.scheduled_epoch_ms / 1000, UTC)
+            if item.HasField("scheduled_epoch_ms")
+            else None
+        )
+        self.deadline_seconds = item.deadline_ms / 1000 if item.HasField("deadline_ms") else None
+        self.traceparent = item.traceparent or None
+        self.cancelled = threading.Event()
+        self._stream, self._item, self._handler = stream, item, handler
+        self._interrupt: Callable[[], object] | None = None
+        self._thread_id = 0
+        self._cancelled_at: float | None = None
+        self._is_hung = self._has_returned = False
+        # Most items never use steps.
+        self._steps: Steps | None = None
+        self._settlement: pb.Settle | None = None
+
+    def progress(self, text: str) -> None:
+        """Reports one line of at most 256 characters, which `spillway explain` shows."""
+        if self._stream.is_inherited():
+            raise _forks.forked_error("The attempt", "Report its progress there.")
+        self._stream.report(self, cut(" ".join(text.splitlines()), 256))
+
+    @property
+    def cursor(self) -> Any:
+        """The value of the last `save`, also that of an earlier attempt. At first it is None."""
+        return self._own_steps().cursor()
+
+    def save(self, cursor: object) -> None:
+        """Stores a JSON value as `cursor`, and returns when the queue has it."""
+        self._run(self._own_steps().save(cursor))
+
+    async def save_async(self, cursor: object) -> None:
+        """Stores the cursor like `save`."""
+        await self._run_async(self._own_steps().save(cursor))
+
+    def step(self, name: str, function: Callable[[str], _T]) -> _T:
+        """Returns the saved result of this step, or calls the function and saves its result.
+
+        Args:
+            name: Finds the result in later attempts.
+            function: It runs at least once, and gets a key that is the same in every attempt, to
+                pass to other systems. It must not sleep or begin a batch. It returns JSON, and the
+                step returns that value as it is after JSON: a tuple becomes a list.
+        """
+        return self._run(self._own_steps().step(name, function))
+
+    @overload
+    async def step_async(self, name: str, function: Callable[[str], Awaitable[_T]]) -> _T: ...
+    @overload
+    async def step_async(self, name: str, function: Callable[[str], _T]) -> _T: ...
+    async def step_async(self, name: str, function: Callable[[str], Any]) -> Any:
+        """Is like `step`. It calls the function in this task, and awaits what that returns."""
+        return await self._run_async(self._own_steps().step(name, function))
+
+    def sleep(self, name: str, seconds: float) -> None:
+        """Returns when this time has passed since the first call, which may be up to 366 days.
+
+        Until then it waits for the running steps, and raises `Interrupted`. The item frees its
+        slot, no attempt is counted, and the function later runs again from its beginning.
+        """
+        self._run(self._own_steps().sleep(name, seconds))
+
+    async def sleep_async(self, name: str, seconds: float) -> None:
+        """Sleeps like `sleep`."""
+        await self._run_async(self._own_steps().sleep(name, seconds))
+
+    def batch(
+        self,
+        name: str,
+        demand: Demand[Request, Any] | AsyncDemand[Request, Any],
+        source: Sequence[Request] | Callable[[Any], _Page[Request]],
+        *,
+        each: Callable[[Request], AddOptions] | None = None,
+        **options: Unpack[AddOptions],
+    ) -> BatchResult:
+        """Adds items, each exactly once, and sleeps like `sleep` until all have ended.
+
+        Args:
+            name: Finds the batch in later attempts.
+            demand: Gets the items. It needs `Replicated` or `Postgres`, and must select this pod.
+            source: A list that is the same in every attempt, or a function that returns one page.
+                That gets a cursor, at first None, and returns a tuple of at most 1,000 requests and
+                the next cursor, which is any JSON value. None ends the batch.
+            each: Returns the options of one item. They override `options`.
+            **options: For every item. An `idempotency_key`, a `unique_key` and the `ordering_key`
+                of this item are refused.
+
+        Raises:
+            RejectError: `BATCH_LOST`, if the queue has lost pages that it had accepted.
+            SpillwayError: For example `UNKNOWN_DEMAND` or `CONTRACT_MISMATCH`.
+        """
+        return self._run(Parent(self._own_steps(), name, demand, source, each, options).run())
+
+    async def batch_async(
+        self,
+        name: str,
+        demand: Demand[Request, Any] | AsyncDemand[Request, Any],
+        source: Sequence[Request] | Callable[[Any], _Page[Request] | Awaitable[_Page[Request]]],
+        *,
+        each: Callable[[Request], AddOptions] | None = None,
+        **options: Unpack[AddOptions],
+    ) -> BatchResult:
+        """Is like `batch`, and its source may be an `async` function."""
+        parent = Parent(self._own_steps(), name, demand, source, each, options)
+        return await self._run_async(parent.run())
+
+    def _own_steps(self) -> Steps:
+        if self._stream.is_inherited():
+            raise _forks.forked_error("The attempt", "Run its steps there.")
+        with self._stream.lock:
+            if self._steps is None:
+                self._steps = Steps(self._stream, self._item)
+                if self._has_returned:
+                    self._steps.finish()
+                elif self.cancelled.is_set():
+                    self._steps.stop()
+            return self._steps
+
+    def _run(self, flow: Flow[_T]) -> _T:
+        with suppress(RuntimeError):  # No loop is running.
+            # A test environment runs plain functions in the test's thread, which may have a loop.
+            if asyncio.get_running_loop() is self._stream._loop or self._handler.is_async:
+                raise TypeError("This call would block the event loop. Await its `_async` form")
+        return run(self._own_steps().call(flow))
+
+    async def _run_async(self, flow: Flow[_T]) -> _T:
+        try:
+            return await run_async(self._own_steps().call(flow))
+        except Interrupted:
+            # asyncio would log the exception of a task that the function no longer awaits.
+            if task := asyncio.current_task():
+                task.add_done_callback(lambda it: it.cancelled() or it.exception())
+            raise
+
+    def _is_over(self) -> bool:
+        return self._steps is not None and self._steps.is_over()
+
+    def _finish(self) -> pb.Settle | None:
+        """Returns the settlement that the steps have decided on. The caller holds the lock."""
+        self._has_returned = True
+        return None if self._steps is None else self._steps.finish()
+
+    def _cancel(self) -> None:
+        if not self.cancelled.is_set():
+            self._cancelled_at = time.monotonic()
+            self.cancelled.set()
+            if self._steps is not None:
+                self._steps.stop()
+            if self._interrupt is not None:
+                with suppress(RuntimeError):  # The event loop is closed.
+                    self._interrupt()
+
+
+def current_attempt() -> Attempt:
+    """Returns the attempt that the calling function works on. Elsewhere it raises `LookupError`."""
+    return current.get()

@@ -1,0 +1,236 @@
+"""The parent of a batch. sidecar/work/items/batches.ts explains the record in the children's queue.
+
+The parent is an ordinary item. Each of its attempts does this:
+
+1. If its entry in the checkpoint has the final counts, it returns them. If it has no entry, it
+   saves one before the first page, so that a parent with children always has a checkpoint.
+2. It looks at the record, unless the entry is new. A record with fewer pages than the entry was
+   lost.
+3. Until the record is sealed, it reads the page at the *record's* cursor, sends it with the
+   record's number, and saves how many pages the queue has acknowledged. It always goes on from the
+   record in the response, so a page that a crashed or frozen attempt has added is not repeated.
+4. If no child is open, it saves the counts, and lets the queue forget the record.
+
+Whenever it cannot go on, because children are open or their queue is full or away, it sleeps for a
+tenth of the time since its last page.
+"""
+
+import json
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+from spillway._add_options import AddOptions, check_add_options, encode_add, pop_traceparent
+from spillway._contract import encode_json
+from spillway._demand import _Demand
+from spillway._errors import RejectError, SpillwayError, check_option
+from spillway._flows import Flow
+from spillway._items import BatchResult
+from spillway._producer import Call
+from spillway._steps import Steps, WaitUntil
+from spillway._tracing import span
+from spillway.app.v1 import work_pb2 as pb
+
+_MAX_LEVEL = 4
+_MAX_PAGE_ITEMS = 1_000
+_LIST_PAGE_BYTES = 4 * 2**20
+_LEAST_WAIT_MS, _MOST_WAIT_MS = 100, 60_000
+_COUNTS = ("added", "done", "dead", "cancelled", "expired")
+_PASSING_REFUSALS = (
+    "QUEUE_FULL",
+    "STORAGE_FULL",
+    "QUEUE_AWAY",
+    "DRAINING",
+    "TOO_MANY_WAITERS",
+    "SIDECAR_UNREACHABLE",
+    "DEMAND_CLOSED",
+)
+"""The parent sleeps after these."""
+_FINAL_REFUSALS = ("PAYLOAD_TOO_LARGE", "INVALID_ARGUMENT", "INVALID_PAYLOAD")
+"""Every retry would get these again, so the parent is dead."""
+
+
+@dataclass
+class Parent:
+    """One attempt's work on one batch. The fields are the arguments of `Attempt.batch`."""
+
+    steps: Steps
+    name: str
+    demand: _Demand[Any, Any]
+    source: Sequence[Any] | Callable[[Any], Any]
+    each: Callable[[Any], AddOptions] | None
+    options: AddOptions
+
+    def run(self) -> Flow[BatchResult]:
+        if (entry := self.steps.open(self.name, "batch")) and "result" in entry:
+            return self._read_result(entry["result"])
+        self._check_arguments()
+        self._traceparent = pop_traceparent(self.options)
+        # It is halved whenever the queue says that a page of a list can never fit.
+        self._list_page_items = _MAX_PAGE_ITEMS
+        record = yield from (self._begin() if entry is None else self._look(entry["batch"]))
+        while not record.is_sealed:
+            record = yield from self._add_page(record)
+        if record.open > 0:
+            raise self._wait()
+        id, counts = self._saved["id"], {name: getattr(record, name) for name in _COUNTS}
+        result = {"id": id, **counts, "wasCancelled": record.was_cancelled}
+        yield from self.steps.put({"name": self.name, "batch": self._saved, "result": result})
+        with suppress(SpillwayError):  # Without this, the queue only retains the record for longer.
+            self.demand._producer().call(Call(pb.Call(batch=pb.BatchCall(id=id, is_saved=True))))
+        return self._read_result(result)
+
+    def _check_arguments(self) -> None:
+        is_list = isinstance(self.source, Sequence) and not isinstance(self.source, str | bytes)
+        if not isinstance(self.demand, _Demand) or not (is_list or callable(self.source)):
+            raise self._reject("needs a Demand, and a list or a function that returns a page")
+        check_option("each", self.each, self.each is None or callable(self.each), "a function")
+        try:
+            check_add_options(self.options)
+        except SpillwayError as error:
+            raise self._error_of(error) from None
+
+    def _begin(self) -> Flow[pb.Batch]:
+        if (level := int(self.steps.item.batch[:1] or 0) + 1) > _MAX_LEVEL:
+            raise self._reject(
+                f"would have the level {level}, but batches nest at most {_MAX_LEVEL} deep. Let an "
+                "item further up add these items"
+            )
+        self.steps.begin_work()
+        id = f"{level}.{self.steps.key_of(self.name)}"
+        self._saved: dict[str, Any] = {"demand": self.demand.name, "id": id}
+        yield from self._update(pages=0, movedEpochMs=self.steps.host.now_epoch_ms())
+        return pb.Batch()
+
+    def _look(self, saved: dict[str, Any]) -> Flow[pb.Batch]:
+        self._saved = saved
+        if saved["demand"] != self.demand.name:
+            raise self._reject(
+                f"was begun in the Demand {saved['demand']}, and cannot go on in "
+                f"{self.demand.name}. Use another name"
+            )
+        record = self._record_of((yield from self._send(None, [])))
+        if record.pages > saved["pages"]:
+            yield from self._update(pages=record.pages)
+        return record
+
+    def _add_page(self, before: pb.Batch) -> Flow[pb.Batch]:
+        """Returns the record after the page, or `before` if a smaller page must be tried."""
+        self.steps.begin_work()
+        page, requests = pb.BatchPage(number=before.pages), None
+        if callable(self.source):
+            requests = yield from self._read_source(self.source, before, page)
+        with span("send", self.demand.name, self._traceparent) as traced:
+            if requests is None:
+                options = self._fill_from_list(page, before.cursor or "0", traced.traceparent)
+            else:
+                options = [self._append(page, it, traced.traceparent) for it in requests]
+            traced.batch_size = len(page.items)
+            response = yield from self._send(page, options)
+        is_too_large = isinstance(response, SpillwayError) and response.code == "PAYLOAD_TOO_LARGE"
+        if is_too_large and requests is None and len(page.items) > 1:
+            self._list_page_items = len(page.items) // 2
+            return before
+        record = self._record_of(response)
+        yield from self._update(pages=record.pages, movedEpochMs=self.steps.host.now_epoch_ms())
+        return record
+
+    def _read_source(
+        self, source: Callable[[Any], Any], before: pb.Batch, page: pb.BatchPage
+    ) -> Flow[Iterable[Any]]:
+        """Returns the requests, and sets the `next` of the page."""
+        text = before.cursor or "null"
+        returned = yield from self.steps.enclose(source, json.loads(text))
+        is_pair = isinstance(returned, tuple) and len(returned) == 2
+        requests, after = returned if is_pair else (None, None)
+        if not isinstance(requests, Iterable) or isinstance(requests, str | bytes | Mapping):
+            raise self._reject("has a source that must return a tuple: the requests, and next")
+        if after is not None:
+            page.next = self.steps.encode(f'A next of the batch "{self.name}"', after).decode()
+            if page.next == encode_json(json.loads(text)).decode():
+                raise self._reject(
+                    "would never end, because its source has returned the cursor as next. Return "
+                    "None with the last page"
+                )
+        return requests
+
+    def _fill_from_list(
+        self, page: pb.BatchPage, cursor: str, traceparent: str | None
+    ) -> list[AddOptions]:
+        assert isinstance(self.source, Sequence)
+        if not cursor.isdecimal():
+            raise self._reject("was begun with a function as its source. Use another name")
+        first, size_bytes, options = int(cursor), 0, []
+        for index in range(first, min(first + self._list_page_items, len(self.source))):
+            own = self._append(page, self.source[index], traceparent)
+            size_bytes += page.items[-1].ByteSize()
+            if size_bytes > _LIST_PAGE_BYTES and index > first:
+                del page.items[-1]
+                break
+            options.append(own)
+        if (end := first + len(page.items)) < len(self.source):
+            page.next = str(end)
+        return options
+
+    def _append(self, page: pb.BatchPage, request: object, traceparent: str | None) -> AddOptions:
+        own = self.options if self.each is None else self.options | self.each(request)
+        try:
+            add = encode_add(
+                self.demand._contract, request, own, own.get("traceparent") or traceparent
+            )
+        except SpillwayError as error:
+            raise self._error_of(error) from None
+        page.items.append(add)
+        return own
+
+    def _send(
+        self, page: pb.BatchPage | None, options: list[AddOptions]
+    ) -> Flow[pb.Called | SpillwayError]:
+        call = pb.Call(batch=pb.BatchCall(id=self._saved["id"], page=page))
+        try:
+            return (yield from self.demand._call(call, options))
+        except SpillwayError as error:  # The Demand is closed.
+            return error
+
+    def _record_of(self, response: pb.Called | SpillwayError) -> pb.Batch:
+        if isinstance(response, SpillwayError):
+            raise self._error_of(response)
+        if response.batch.pages < self._saved["pages"]:
+            raise RejectError(
+                "BATCH_LOST",
+                f"The Demand {self.demand.name} has {response.batch.pages} of the "
+                f'{self._saved["pages"]} pages that it had accepted for the batch "{self.name}", '
+                "so nobody knows which of its items have run. Redrive the parent with restart to "
+                "add all of them again.",
+            )
+        return response.batch
+
+    def _error_of(self, refusal: SpillwayError) -> BaseException:
+        if refusal.code in _PASSING_REFUSALS:
+            return self._wait()
+        message = f'The batch "{self.name}" was refused. {refusal.message}'
+        if refusal.code in _FINAL_REFUSALS:
+            return self.steps.reject(message, refusal.code)
+        if refusal.code == "UNKNOWN_DEMAND":
+            message += " The Demand must select the parent's pods."
+        return SpillwayError(refusal.code, message)
+
+    def _read_result(self, saved: Any) -> BatchResult:
+        try:
+            counts = {name: saved[name] for name in _COUNTS}
+            return BatchResult(id=saved["id"], was_cancelled=saved["wasCancelled"], **counts)
+        except (KeyError, TypeError):
+            raise self._reject("has saved no valid counts. Redrive the item with restart") from None
+
+    def _update(self, **change: int) -> Flow[None]:
+        self._saved |= change
+        return self.steps.put({"name": self.name, "batch": self._saved})
+
+    def _wait(self) -> WaitUntil:
+        now_epoch_ms = self.steps.host.now_epoch_ms()
+        tenth_ms = (now_epoch_ms - self._saved["movedEpochMs"]) / 10
+        return WaitUntil(now_epoch_ms + min(max(tenth_ms, _LEAST_WAIT_MS), _MOST_WAIT_MS))
+
+    def _reject(self, predicate: str) -> BaseException:
+        return self.steps.reject(f'The batch "{self.name}" {predicate}.')

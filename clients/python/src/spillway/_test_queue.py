@@ -1,0 +1,248 @@
+"""The items of a test environment (testing.py), and its responses to the calls of a Demand."""
+
+import asyncio
+import inspect
+import secrets
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import Context, copy_context
+from dataclasses import dataclass, field
+from typing import Any, cast
+
+from spillway._add_options import AddOptions
+from spillway._awaitables import await_in_thread, resolve
+from spillway._demand import _Demand
+from spillway._errors import SpillwayError
+from spillway._items import Outcome, read_outcome
+from spillway._producer import Call, Entry
+from spillway.app.v1 import work_pb2 as pb
+
+_MAX_PAGE_ITEMS = 1_000
+
+
+@dataclass
+class AddedItem:
+    """An item that the application has added, also through a batch.
+
+    Attributes:
+        ticket: The id of the item.
+        request: The request as a worker gets it.
+        options: The options of the add that were not None, except for `watch`.
+        batch_id: The batch that has added it, or None.
+        state: One of the states of `ItemStatus`. It is `ready` while it waits for a run, and
+            `delayed` while it sleeps.
+        attempts: The attempts that have begun. Each end of a sleep begins one.
+        outcome: None until the item has finished.
+    """
+
+    ticket: str
+    request: Any
+    options: AddOptions
+    _demand: _Demand[Any, Any] = field(repr=False)
+    _entry: Entry = field(repr=False)
+    _add: pb.Add = field(repr=False)
+    _created_epoch_ms: int = field(repr=False)
+    batch_id: str | None = None
+    state: str = "ready"
+    attempts: int = 0
+    outcome: Outcome[Any] | None = None
+
+    def __post_init__(self) -> None:
+        self._checkpoint: bytes | None = None
+        self._failure: dict[str, str] | None = None
+        self._failed_epoch_ms = self._created_epoch_ms
+        self._run = 1
+        self._generation = self._wake_epoch_ms = 0
+        # Progress restarts the first count, but not the second.
+        self._failed_attempts = self._all_failures = 0
+        self._is_discarded = False
+
+    def _end(self, state: str, now_epoch_ms: int, **kind: Any) -> object:
+        """Calls `on_outcome`. Returns an awaitable if that has not finished."""
+        self._entry.end = sent = pb.Outcome(ticket=self.ticket, run=self._run, **kind)
+        self.state, self.outcome = state, read_outcome(sent, self._demand._contract.decode_result)
+        error, self._failed_epoch_ms = self.outcome.error, now_epoch_ms
+        self._failure = None if error is None else {"code": error.code, "message": error.message}
+        handler, context = self._demand._on_outcome, self._demand._context.copy()
+        if handler is None or self.batch_id is not None or self._run > 1:
+            return None
+        returned = context.run(handler, self.outcome)
+        return await_in(context, returned) if inspect.isawaitable(returned) else None
+
+    def _redrive(self, restarts: bool) -> None:
+        self.state, self.outcome, self._entry, self._failure = "ready", None, Entry(None), None
+        self._entry.ticket, self._run = self.ticket, self._run + 1
+        self.attempts = self._failed_attempts = self._all_failures = 0
+        if restarts:
+            self._checkpoint, self._generation = None, self._generation + 1
+
+    def _status(self, *, is_listed: bool) -> pb.ItemStatus:
+        has_request = self.state == "dead" or (is_listed and self.outcome is None)
+        return pb.ItemStatus(
+            ticket=self.ticket,
+            state=self.state,
+            kind=self._add.kind,
+            batch=self.batch_id,
+            created_epoch_ms=self._created_epoch_ms,
+            attempts=self.attempts,
+            failed_attempts=self._failed_attempts,
+            request=self._add.request if has_request else None,
+            failure=self._failure if is_listed else None,
+            outcome=cast(pb.Outcome | None, self._entry.end),
+        )
+
+
+class Queues:
+    """The queues of all Demands, and their clock."""
+
+    def __init__(self) -> None:
+        self.now_epoch_ms = time.time_ns() // 1_000_000
+        self.items: list[AddedItem] = []
+        self.paused: set[str] = set()
+        self._batches: dict[tuple[str, str], pb.Batch] = {}
+
+    def add(self, demand: _Demand[Any, Any], entry: Entry, batch_id: str | None = None) -> None:
+        add, entry.add, entry.ticket = cast(pb.Add, entry.add), None, secrets.token_urlsafe(16)
+        request = demand._contract.decode_request(add.request)
+        options = cast(AddOptions, {k: v for k, v in entry.options.items() if v is not None})
+        options.pop("watch", None)
+        self.items.append(
+            AddedItem(
+                entry.ticket, request, options, demand, entry, add, self.now_epoch_ms, batch_id
+            )
+        )
+
+    def find(self, name: str, ticket: str) -> AddedItem | None:
+        item = next((it for it in reversed(self.items) if it.ticket == ticket), None)
+        return item if item and item._demand.name == name and not item._is_discarded else None
+
+    def move_clock(self, epoch_ms: int) -> None:
+        """Wakes the items whose sleep has ended by then."""
+        self.now_epoch_ms = max(self.now_epoch_ms, epoch_ms)
+        for item in self.items:
+            if item.state == "delayed" and item._wake_epoch_ms <= self.now_epoch_ms:
+                item.state = "ready"
+
+    def respond(self, demand: _Demand[Any, Any], call: Call) -> pb.Called:
+        """Raises the refusal."""
+        name, sent = demand.name, call.message
+        match sent.WhichOneof("kind"):
+            case "list":
+                return pb.Called(page=self._list(name, sent.list))
+            case "bulk":
+                return pb.Called(slice=self._bulk(name, sent.bulk))
+            case "batch":
+                if sent.batch.HasField("page"):
+                    self._add_page(demand, sent.batch, call.options)
+                return pb.Called(batch=self._look(name, sent.batch.id))
+            case "set_paused":
+                has_changed = (name in self.paused) != sent.set_paused
+                (self.paused.add if sent.set_paused else self.paused.discard)(name)
+                return pb.Called(has_changed=has_changed)
+        if (item := self.find(name, sent.lookup or sent.cancel)) is None:
+            raise unknown_error()
+        if sent.cancel and item.outcome is None:
+            self._cancel(item)
+        if sent.cancel and item.state != "cancelled":
+            raise SpillwayError("ALREADY_ENDED", "The item has already ended.")
+        return pb.Called(item=item._status(is_listed=False))
+
+    def _cancel(self, item: AddedItem) -> None:
+        system = {"code": "CANCELLED", "message": "The producer cancelled the item."}
+        block_on(item._end("cancelled", self.now_epoch_ms, system=system))
+
+    def _matches(self, item: AddedItem, name: str, filter: pb.ItemFilter) -> bool:
+        own = {
+            "state": item.state,
+            "kind": item._add.kind,
+            "batch": item.batch_id,
+            "fairness_key": item._add.fairness_key,
+            "code": item._failure and item._failure["code"],
+        }
+        return (
+            item._demand.name == name
+            and not item._is_discarded
+            and all(own.get(it.name, wanted) == wanted for it, wanted in filter.ListFields())
+            and item._failed_epoch_ms <= self.now_epoch_ms - filter.older_than_ms
+            and (not filter.tickets or item.ticket in filter.tickets)
+        )
+
+    def _list(self, name: str, query: pb.ListItems) -> pb.ItemPage:
+        page = pb.ItemPage()
+        for index in range(int(query.cursor or 0), len(self.items)):
+            if self._matches(item := self.items[index], name, query.filter):
+                if len(page.items) == query.limit:
+                    page.next = str(index)
+                    break
+                page.items.append(item._status(is_listed=True))
+        return page
+
+    def _bulk(self, name: str, bulk: pb.Bulk) -> pb.BulkSlice:
+        action, fields = bulk.action, [it.name for it, _ in bulk.filter.ListFields()]
+        if action != "count" and not (fields or bulk.all):
+            message = f"The filter is empty. Name what to {action}, or confirm it with all."
+            raise SpillwayError("INVALID_ARGUMENT", message)
+        if action == "cancel" and fields == ["batch"] and not bulk.HasField("limit"):
+            self._seal(name, bulk.filter.batch)
+        items = [it for it in self.items if self._matches(it, name, bulk.filter)]
+        if action != "count":
+            cancels = action == "cancel"
+            items = [it for it in items if (it.outcome is None if cancels else it.state == "dead")]
+            items = items[: bulk.limit] if bulk.HasField("limit") else items
+        counts = Counter(it.state for it in items)
+        for item in items:
+            if action == "cancel":
+                self._cancel(item)
+            elif action == "redrive":
+                item._redrive(bulk.restart)
+            elif action == "discard":
+                item._is_discarded = True
+        return pb.BulkSlice(counts=pb.ItemCounts(**counts))
+
+    def _seal(self, name: str, id: str) -> None:
+        if not (before := self._look(name, id)).is_sealed or before.open > 0:
+            record = self._batches.setdefault((name, id), pb.Batch(is_known=True))
+            record.is_sealed = record.was_cancelled = True
+
+    def _add_page(
+        self, demand: _Demand[Any, Any], call: pb.BatchCall, options: list[AddOptions]
+    ) -> None:
+        page = call.page
+        record = self._batches.setdefault((demand.name, call.id), pb.Batch(is_known=True))
+        if record.is_sealed or page.number != record.pages:
+            return
+        if (count := len(page.items)) > _MAX_PAGE_ITEMS:
+            message = f"The page has {count} items, but at most {_MAX_PAGE_ITEMS} are allowed."
+            raise SpillwayError("PAYLOAD_TOO_LARGE", message)
+        if any(it.HasField("idempotency_key") or it.HasField("unique_key") for it in page.items):
+            message = "An item of a batch has no idempotency key and no unique key. Leave it out."
+            raise SpillwayError("INVALID_ARGUMENT", message)
+        for add, own in zip(page.items, options, strict=True):
+            self.add(demand, Entry(add, options=own), call.id)
+        record.pages, record.added = record.pages + 1, record.added + count
+        record.cursor, record.is_sealed = page.next, not page.HasField("next")
+
+    def _look(self, name: str, id: str) -> pb.Batch:
+        items = (it for it in self.items if it.batch_id == id and it._demand.name == name)
+        counts: dict[str, Any] = Counter(it.state if it.outcome else "open" for it in items)
+        batch = pb.Batch(**counts)
+        batch.MergeFrom(self._batches.get((name, id), pb.Batch()))
+        return batch
+
+
+def unknown_error() -> SpillwayError:
+    """The refusal of a ticket that the Demand does not have."""
+    return SpillwayError("UNKNOWN_TICKET", "The ticket is unknown.")
+
+
+async def await_in(context: Context, value: object) -> None:
+    """Awaits a value in a task with this context."""
+    await asyncio.create_task(resolve(value), context=context)
+
+
+def block_on(value: object) -> None:
+    """Awaits an awaitable in a new event loop. This thread may have one that cannot run now."""
+    if inspect.isawaitable(value):
+        with ThreadPoolExecutor(1) as executor:
+            executor.submit(copy_context().run, await_in_thread, value, None).result()

@@ -1,0 +1,119 @@
+"""Counts, lists, pauses and bulk calls. The test environment must respond as a sidecar does."""
+
+import asyncio
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+import pytest
+from rig import Rig
+
+from spillway import (
+    Demand,
+    Failure,
+    ItemCounts,
+    RedriveResult,
+    RejectError,
+    SpillwayError,
+    Worker,
+    current_attempt,
+)
+from spillway.testing import Environment
+
+
+@dataclass
+class Queue:
+    demand: Demand
+    work: Callable[[Any], object]
+
+
+@pytest.fixture(params=["sidecar", "environment"])
+def queue(request: pytest.FixtureRequest, rig: Rig) -> Iterator[Queue]:
+    if request.param == "sidecar":
+        yield Queue(rig.demand(), rig.work)
+        return
+    with Environment(worker := Worker()):
+        yield Queue(Demand("jobs"), worker.capability("jobs"))
+
+
+def test_a_filter_selects_what_is_counted_listed_and_cancelled(queue: Queue) -> None:
+    demand = queue.demand
+    ids = [it.id for it in demand.add_many(range(5), kind="mail", fairness_key="ann")]
+    other = demand.add("other")
+    first = demand.list(kind="mail", limit=3)
+    second = demand.list(kind="mail", limit=3, cursor=first.next, state=None)
+    assert [(it.id, it.request) for it in first.items + second.items] == list(
+        zip(ids, range(5), strict=True)
+    )
+    assert (first.items[0].kind, second.next) == ("mail", None)
+    assert [it.id for it in demand.list(kind="").items] == [other.id]
+    assert demand.cancel_many(older_than_seconds=3600).changed == 0
+    assert demand.cancel_many(ids=ids[:1]).changed == 1
+    assert demand.cancel_many(fairness_key="ann", limit=2).changed == 2
+    assert demand.counts() == ItemCounts(3, 0, 0, 0, 0, 3, 0)
+    assert demand.cancel_many(all=True).changed == 3
+
+
+def test_a_doubtful_filter_changes_nothing(queue: Queue) -> None:
+    queue.demand.add(None, kind="mail")
+    doubtful: list[dict[str, Any]] = [
+        {},
+        {"all": False},
+        {"kind": "mail", "batch_id": None},
+        {"kind": "mail", "ids": []},
+        {"ids": "one"},
+        {"all": True, "limit": -1},
+    ]
+    for filter in doubtful:
+        with pytest.raises(SpillwayError, match="INVALID_ARGUMENT"):
+            queue.demand.cancel_many(**filter)
+    with pytest.raises(TypeError, match="knid"):
+        queue.demand.cancel_many(all=True, knid="other")  # type: ignore[call-arg]
+    assert queue.demand.counts().ready == 1
+
+
+def test_a_redrive_keeps_the_steps_unless_it_restarts(queue: Queue) -> None:
+    demand, keys = queue.demand, list[str]()
+
+    def work(_: None) -> None:
+        current_attempt().step("a", keys.append)
+        raise RejectError("BAD", "It is bad.")
+
+    queue.work(work)
+    id = demand.add(None).id
+    for restart in (None, False, True):
+        if restart is not None:
+            assert demand.redrive_many(code="BAD", restart=restart) == RedriveResult(1, 0, False)
+        with pytest.raises(SpillwayError, match="BAD"):
+            demand.result(id)
+    assert keys == [f"{id}.0.a", f"{id}.1.a"]
+    assert [it.failure for it in demand.list(state="dead").items] == [Failure("BAD", "It is bad.")]
+    assert (demand.discard_many(all=True).changed, demand.counts().dead) == (1, 0)
+
+
+def test_a_paused_demand_starts_no_item(queue: Queue) -> None:
+    demand = queue.demand
+    queue.work(str.upper)
+    assert (demand.add_and_wait("a"), demand.pause(), demand.pause()) == ("A", True, False)
+    ticket = demand.add("b")
+    with pytest.raises(TimeoutError):
+        ticket.result(0.2)
+    assert (demand.resume(), demand.resume(), ticket.result()) == (True, False, "B")
+
+
+def test_a_bulk_call_covers_all_its_slices_and_reports_each(rig: Rig) -> None:
+    progress: list[int] = []
+
+    async def note(changed: int) -> None:
+        progress.append(changed)
+
+    async def main() -> None:
+        async with rig.async_demand() as demand:
+            await demand.add_many(range(2_500))
+            assert (
+                await demand.cancel_many(all=True, limit=2_400, on_progress=note)
+            ).changed == 2_400
+            assert (await demand.counts(state="ready")).ready == 100
+
+    asyncio.run(main())
+    assert len(progress) > 1 and progress[-1] == 2_400

@@ -1,0 +1,207 @@
+"""The parent of a batch. It shares its Demand with its children, which have another kind."""
+
+import json
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from rig import WAIT_SECONDS, Rig, eventually
+
+from spillway import (
+    BatchResult,
+    BatchStatus,
+    Demand,
+    RejectError,
+    SpillwayError,
+    Worker,
+    WorkerError,
+    current_attempt,
+)
+from spillway._test_queue import Queues
+from spillway.testing import Environment
+
+jobs = Demand("jobs")
+
+
+def counts_of(result: BatchResult) -> list[int]:
+    return [result.added, result.done, result.dead, result.cancelled, result.was_cancelled]
+
+
+def pages_of_three(after: int | None) -> tuple[range, int | None]:
+    first = after or 0
+    return range(first, first + 3), first + 3 if first < 9 else None
+
+
+@pytest.mark.demand(queue={"maxItems": 8})
+@pytest.mark.parametrize("source", [range(12), pages_of_three])
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_parent_passes_its_children_through_one_slot_and_a_small_queue(
+    rig: Rig, source: Any, is_async: bool
+) -> None:
+    demand, seen = rig.demand(), list[tuple[int, str | None]]()
+
+    def child(number: int) -> None:
+        seen.append((number, current_attempt().batch_id))
+        if number == 5:
+            raise RejectError("BAD", "It is bad.")
+
+    def parent(_: None) -> object:
+        return counts_of(current_attempt().batch("all", demand, source, kind="child"))
+
+    async def source_async(after: int | None) -> Any:
+        return source(after)
+
+    async def parent_async(_: None) -> object:
+        own = source_async if callable(source) else source
+        return counts_of(await current_attempt().batch_async("all", demand, own, kind="child"))
+
+    rig.work({"parent": parent_async if is_async else parent, "child": child}, concurrency=1)
+    ticket = demand.add(None, kind="parent", max_attempts=1)
+    assert ticket.result(WAIT_SECONDS) == [12, 11, 1, 0, False]
+    id = f"1.{ticket.id}.0.all"
+    assert sorted(seen) == [(number, id) for number in range(12)]
+    assert demand.lookup_batch(id) == BatchStatus(id, 12, 11, 1, 0, 0, False, 0, True)
+    assert demand.lookup_batch(f"{id}2") is None
+
+
+def test_a_parent_ends_without_children_and_with_cancelled_ones(rig: Rig) -> None:
+    demand = rig.demand()
+
+    def parent(requests: list[int]) -> object:
+        return counts_of(current_attempt().batch("all", demand, requests, delay_seconds=3600))
+
+    rig.work(parent)
+    assert demand.add_and_wait([], timeout=WAIT_SECONDS) == [0, 0, 0, 0, False]
+    ticket = demand.add([1, 2])
+    id = f"1.{ticket.id}.0.all"
+    eventually(lambda: demand.counts(batch_id=id).delayed == 2)
+    assert demand.cancel_many(batch_id=id).changed == 2
+    assert ticket.result(WAIT_SECONDS) == [2, 0, 0, 2, True]
+
+
+def test_a_page_that_can_never_be_added_makes_the_parent_dead(rig: Rig) -> None:
+    demand = rig.demand()
+    pages: dict[str, Any] = {
+        "many": [0] * 1_001,
+        "large": ["x" * 2**23] * 3,
+        "no JSON": [{1}],
+        "keyed": [0],
+    }
+
+    def parent(name: str) -> None:
+        key = "key" if name == "keyed" else None
+        current_attempt().batch("all", demand, lambda _: (pages[name], None), unique_key=key)
+
+    rig.work(parent)
+    errors = [it.outcome(WAIT_SECONDS).error for it in demand.add_many(list(pages))]
+    assert [(it.code, it.retryable) for it in errors if isinstance(it, WorkerError)] == [
+        ("PAYLOAD_TOO_LARGE", False),
+        ("PAYLOAD_TOO_LARGE", False),
+        ("INVALID_PAYLOAD", False),
+        ("INVALID_ARGUMENT", False),
+    ]
+
+
+@pytest.fixture
+def environment() -> Iterator[Environment]:
+    with Environment() as environment:
+        yield environment
+
+
+def work(environment: Environment, parent: Any, child: Any = str) -> None:
+    environment.workers[:] = [worker := Worker()]
+    worker.capability("jobs")({"parent": parent, "child": child})
+
+
+def batch_of(source: Any, demand: Demand = jobs) -> Any:
+    return lambda _: counts_of(current_attempt().batch("all", demand, source, kind="child"))
+
+
+def test_the_entry_of_a_batch_has_the_form_that_all_clients_share(environment: Environment) -> None:
+    work(environment, batch_of(range(1_001)))
+    now_ms = round(environment.now.timestamp() * 1000)
+    id = f"1.{jobs.add(None, kind='parent').id}.0.all"
+    environment.advance(1)
+    counts = {"added": 1_001, "done": 1_001, "dead": 0, "cancelled": 0, "expired": 0}
+    assert json.loads(environment.added(jobs)[0]._checkpoint or "")["steps"] == [
+        {
+            "name": "all",
+            "batch": {"demand": "jobs", "id": id, "pages": 2, "movedEpochMs": now_ms},
+            "result": {"id": id, **counts, "wasCancelled": False},
+        }
+    ]
+
+
+@pytest.mark.parametrize("is_stored", [False, True])
+def test_a_page_without_a_response_is_neither_repeated_nor_skipped(
+    environment: Environment, monkeypatch: pytest.MonkeyPatch, is_stored: bool
+) -> None:
+    respond = Queues.respond
+
+    def lose_once(queues: Queues, demand: Any, call: Any) -> Any:
+        if call.message.batch.page.number != 1:
+            return respond(queues, demand, call)
+        monkeypatch.undo()
+        if is_stored:
+            respond(queues, demand, call)
+        raise SpillwayError("QUEUE_AWAY", "The queue is away.")
+
+    monkeypatch.setattr(Queues, "respond", lose_once)
+    work(environment, batch_of(pages_of_three))
+    assert jobs.add(None, kind="parent", max_attempts=1).result()[0] == 12
+    assert [it.request for it in environment.added(jobs)[1:]] == list(range(12))
+
+
+def test_a_parent_can_catch_the_loss_of_its_batch(environment: Environment) -> None:
+    def parent(_: None) -> object:
+        try:
+            return batch_of([1])(None)
+        except RejectError as error:
+            return error.code
+
+    work(environment, parent)
+    ticket = jobs.add(None, kind="parent")
+    environment.run()
+    environment._queues._batches.clear()
+    assert ticket.result() == "BATCH_LOST"
+
+
+def test_a_parent_looks_less_often_as_its_batch_ages(environment: Environment) -> None:
+    work(environment, batch_of([1], Demand("no-workers")))
+    jobs.add(None, kind="parent")
+    (parent,) = environment.added(jobs)
+    environment.advance(1)
+    assert parent.attempts == 11
+    environment.advance(3600)
+    before = parent.attempts
+    environment.advance(600)
+    assert parent.attempts - before == 10
+
+
+@pytest.mark.parametrize(
+    "parent",
+    [
+        batch_of(lambda _: ([], 1)),
+        batch_of(lambda _: [[1], None]),
+        batch_of(lambda _: current_attempt().sleep("inside", 1)),
+        batch_of("text"),
+        lambda _: current_attempt().step("outer", batch_of([])),
+        lambda _: batch_of([1], Demand(f"jobs-{current_attempt()._item.HasField('checkpoint')}"))(
+            0
+        ),
+    ],
+)
+def test_a_mistake_makes_the_parent_dead(environment: Environment, parent: Any) -> None:
+    work(environment, parent)
+    ticket = jobs.add(None, kind="parent")
+    environment.advance(1)
+    with pytest.raises(WorkerError, match="INVALID_STEP"):
+        ticket.result()
+
+
+def test_batches_nest_four_deep(environment: Environment) -> None:
+    work(environment, batch_of([0]), batch_of([0]))
+    jobs.add(None, kind="parent").result()
+    items = environment.added(jobs)
+    assert [(it.batch_id or "0")[0] for it in items] == list("01234")
+    assert [it.state for it in items] == ["done"] * 4 + ["dead"]
