@@ -11,7 +11,7 @@ import {
   messageNameFormat,
   objectNameFormat,
 } from "./demand/contract.ts";
-import { scheduleNameFormat } from "./demand/demand-limits.ts";
+import { kindFormat, scheduleNameFormat } from "./demand/demand-limits.ts";
 import { durationFormat } from "./schema/duration.ts";
 import { nearestName } from "./schema/nearest-name.ts";
 import { quantityFormat } from "./schema/quantity.ts";
@@ -254,6 +254,7 @@ const formats: readonly StringFormat[] = [
   pathFormat,
   hashSeedFormat,
   scheduleNameFormat,
+  kindFormat,
 ];
 
 /** The description of each format by its pattern, which is all that an issue carries. */

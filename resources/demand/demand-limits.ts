@@ -3,6 +3,7 @@
  * that has a queue in each. A cluster and `spillway up` refuse that.
  */
 import { z } from "zod";
+import { kindForm } from "../../runtime/pure/item-key.ts";
 import { celRule, hasUniqueNames, refusedWith, sameNames, uniqueNames } from "../schema/rule.ts";
 import { formattedField, type StringFormat } from "../schema/string-format.ts";
 
@@ -58,6 +59,12 @@ export const scheduleNameFormat: StringFormat = {
   maxLength: 63,
 };
 
+export const kindFormat: StringFormat = {
+  pattern: /^[-A-Za-z0-9_.:/]+$/,
+  form: "a kind of letters, digits and _-.:/, such as resize",
+  maxLength: kindForm.maxLength,
+};
+
 const text = (maxLength: number, description: string) =>
   z.string().min(1).max(maxLength).meta({ description });
 
@@ -73,6 +80,7 @@ const schedule = z
       2_048,
       "The request of each item, as a string of JSON that fits the contract.",
     ).default("{}"),
+    kind: formattedField(kindFormat, { description: "The kind of each item." }).optional(),
   })
   .meta({ description: "One schedule." });
 

@@ -10,6 +10,7 @@ interface Schedule<Request> {
   readonly cron: string;
   readonly timeZone: string;
   readonly request: Request;
+  readonly kind?: string | undefined;
 }
 
 export type EncodedSchedules =

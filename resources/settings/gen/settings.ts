@@ -107,6 +107,8 @@ export interface DemandSettings {
     readonly timeZone: string;
     /** The request of each item, as a string of JSON that fits the contract. @default "{}" */
     readonly request: string;
+    /** The kind of each item. */
+    readonly kind?: string;
   }[];
   /** If true, providers get no items. Items can still be added. @default false */
   readonly paused: boolean;
@@ -284,6 +286,7 @@ export const demandSettings: Settings<DemandSettings> = {
           { name: "cron", is: "text", pattern: "", maxLength: 128, isRequired: true },
           { name: "timeZone", is: "text", pattern: "", maxLength: 64, otherwise: "UTC" },
           { name: "request", is: "text", pattern: "", maxLength: 2048, otherwise: "{}" },
+          { name: "kind", is: "text", pattern: "^[-A-Za-z0-9_.:/]+$", maxLength: 64 },
         ],
       },
       maxLength: 32,

@@ -780,6 +780,13 @@ spec:
                         maxLength: 2048
                         description: The request of each item, as a string of JSON that fits the contract.
                         default: "{}"
+                      kind:
+                        type: string
+                        maxLength: 64
+                        description: The kind of each item.
+                        x-kubernetes-validations:
+                          - rule: self.matches(r'^[-A-Za-z0-9_.:/]+$')
+                            message: is malformed. Write a kind of letters, digits and _-.:/, such as resize.
                 paused:
                   description: If true, providers get no items. Items can still be added.
                   type: boolean

@@ -315,6 +315,14 @@ describe("the next primary", () => {
   });
 });
 
+test("the items of a schedule have its kind", async () => {
+  const schedules = [{ name: "tick", cron: "* * * * *", kind: "reports/daily" }];
+  const pods = await ReplicatedPods.start(2, { schedules });
+  await pods.cluster.time.elapse(60_000);
+  const [report] = pods.role("primary").work.demands();
+  expect(report?.kinds).toMatchObject([{ name: "reports/daily", counts: { ready: 1 } }]);
+});
+
 describe("a removed Demand", () => {
   test("keeps its items and its backup until it is added again", async () => {
     const pods = await ReplicatedPods.start();
