@@ -110,6 +110,7 @@ function queueOf(report: QueueMessage, desiredProviders: number): QueueReport {
   return {
     items: counts ?? create(ItemCountsSchema),
     blockedItems: report.blockedItems,
+    ...(report.isPausedByCall && { isPausedByCall: true }),
     providers: connectedProviders,
     ...(primaryTerm > 0n && { primary: { term: Number(primaryTerm), isRedundant } }),
     ...((report.databaseProblem || report.databaseQueueId > 0n) && {

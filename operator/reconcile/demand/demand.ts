@@ -220,9 +220,8 @@ interface ConditionInput {
 function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput) {
   const { counts, refusal, paused, supply, replicated, nowMs } = input;
   const unapplied = notApplied(surveyed, input.selector);
-  const connected = new Set(
-    queuePods(surveyed, replicated).flatMap(({ report }) => report?.part?.providers ?? []),
-  );
+  const queues = queuePods(surveyed, replicated).flatMap(({ report }) => report?.part ?? []);
+  const connected = new Set(queues.flatMap(({ providers }) => providers));
   const stalled = supply.stalled.filter(({ pod }) => connected.has(pod.uid));
   const idle = new Set(stalled.map(({ pod }) => pod.uid));
   const unserved = idle.size < connected.size ? undefined : notReadyBy(stalled);
@@ -234,8 +233,10 @@ function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput)
   // A new primary reports within a moment. Until then its providers are unknown, not missing.
   const isChanging = replicated !== undefined && replicated.primary === undefined;
   const working = isChanging ? ("unchanged" as const) : (unserved ?? served);
+  const called = queues.some((it) => it.isPausedByCall) ? pausedByCall : undefined;
   return {
-    Ready: refusal ?? unapplied ?? replicated?.outage ?? (paused ? queuePaused : working),
+    Ready:
+      refusal ?? unapplied ?? replicated?.outage ?? (paused ? queuePaused : (called ?? working)),
     Progressing: rolling,
     Degraded:
       sidecarsMissing(surveyed) ??
@@ -282,6 +283,11 @@ const queuePaused: ConditionValue = {
   status: "False",
   reason: "Paused",
   message: "spec.paused is true, so items wait. Set it to false to continue.",
+};
+
+const pausedByCall: ConditionValue = {
+  ...queuePaused,
+  message: "A call has paused the queue, so items wait. Run spillway resume to continue.",
 };
 
 const tooFewProviders: ConditionValue = {

@@ -45,6 +45,7 @@ describe("a sidecar's report", () => {
           resource: { uid },
           counts: { ready: 2, leased: 1, dead: 5 },
           blockedItems: 1,
+          isPausedByCall: true,
           connectedProviders: ["p1"],
           oldestReady: durationFromMs(1_500),
         },
@@ -59,6 +60,7 @@ describe("a sidecar's report", () => {
       part: {
         items: expect.objectContaining({ ready: 2, delayed: 0, leased: 1, dead: 5 }),
         blockedItems: 1,
+        isPausedByCall: true,
         providers: ["p1"],
         deficit: 2,
         oldestReadyMs: 1_500,

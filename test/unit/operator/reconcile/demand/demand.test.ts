@@ -131,6 +131,11 @@ describe("the conditions of a Demand", () => {
       expected: { Ready: "False/Paused", Progressing: "False/Settled" },
     },
     {
+      when: "a call has paused one of the queues",
+      pods: [reporting("a", served), reporting("b", { ...served, isPausedByCall: true })],
+      expected: { Ready: "False/Paused" },
+    },
+    {
       when: "the contract is not found",
       pods: [reporting("a", served)],
       contract: { ok: false, problem: "There is no ConfigMap images." },

@@ -98,6 +98,15 @@ describe("a sidecar's reports", () => {
     expect(reportOf(blocked(0), resourceOf, none).demands[0]?.blockedItems).toBe(5);
   });
 
+  it("are sent at once when a call pauses an empty queue", () => {
+    const paused = (nowMs: number) => {
+      const pauses = nowMs < 3_000 ? undefined : [{ by: "call", since: "" }];
+      return nodeStatus({ demands: [{ ...demandStatus({}), pauses }] });
+    };
+    expect(reportsOf(paused, 6_000)).toHaveLength(2);
+    expect(reportOf(paused(3_000), resourceOf, none).demands[0]?.isPausedByCall).toBe(true);
+  });
+
   it("are not sent early for counts that only grow", () => {
     const growing = (nowMs: number) =>
       nodeStatus({ demands: [demandStatus({ ready: 1 + nowMs })] });
