@@ -35,8 +35,12 @@ export const problemCodes = [
   "KEYS_NOT_SHARED",
   /** A queue is on a disk that no sidecar reads, such as that of a removed replica. */
   "QUEUE_STRANDED",
-  /** A Demand is paused: nothing is granted. */
+  /** The manifest or a call has paused a Demand: nothing is granted. */
   "DEMAND_PAUSED",
+  /** For a minute, workers have given items back, because they have no code for their kind. */
+  "KIND_UNKNOWN",
+  /** For ten minutes, no page was added to an unfinished batch, and none of its items has ended. */
+  "BATCH_STALLED",
   /** The application of a Capability gets no items. The sentence says why. */
   "NOT_DELIVERING",
   /** An application took longer than its leases, so its results came too late. */

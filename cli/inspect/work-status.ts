@@ -1,5 +1,6 @@
 /** Aggregates the sidecars' reports into sums over all queues and a list of problems. No I/O. */
 import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
+import { validateKind } from "../../runtime/pure/item-key.ts";
 import { type Problem, problem } from "./problem.ts";
 import {
   databaseProblems,
@@ -118,6 +119,9 @@ export function workStatus(
           ...(isShown === true ? replicationProblems(name, replication) : []),
           ...(isShown === true ? databaseProblems(name, databasesOf(name, observed)) : []),
           ...demandProblems(demand, queues, isExplained),
+          ...pauseProblems(name, queues.filter(isActive), target),
+          ...kindProblems(name, queues.filter(isActive), target),
+          ...batchProblems(name, queues.filter(isActive), target),
           ...keyProblems(demand.name, queues.filter(isActive)),
           // The items of a removed demand cannot be redriven.
           ...failingProblems(demand, target),
@@ -256,9 +260,6 @@ function demandProblems(
   if (fullRefusals !== undefined) {
     problems.push(problem("QUEUE_FULL", `${which} is full: ${fullRefusals}`));
   }
-  if (queues.some(({ paused }) => paused)) {
-    problems.push(problem("DEMAND_PAUSED", `The Demand ${name} is paused`));
-  }
   return problems;
 }
 
@@ -377,6 +378,66 @@ function isSameRoute(left: Route, right: Route): boolean {
 /** Names and tickets come from sidecars. Only safe ones go into a command that users paste. */
 const shellSafe = /^\w[-\w.]{0,255}$/;
 
+/** With `Memory` and `Disk`, a call may have paused only some of the queues. */
+function pauseProblems(name: string, queues: readonly DemandReport[], target: string): Problem[] {
+  if (!queues.some(({ paused }) => paused)) return [];
+  const resume = shellSafe.test(name) ? `spillway resume ${target} ${name}` : "spillway resume";
+  const causes = [
+    { by: "manifest", subject: "its manifest", remedy: "set spec.paused to false" },
+    { by: "call", subject: "a call", remedy: `run ${resume}` },
+  ].flatMap(({ by, subject, remedy }) => {
+    const pauses = queues.flatMap(({ pauses = [] }) => pauses.filter((it) => it.by === by));
+    const [since] = pauses.map((it) => it.since.replace(/\.\d+Z$/, "Z")).sort();
+    const part =
+      pauses.length < queues.length ? ` in ${pauses.length} of ${queues.length} queues` : "";
+    return since === undefined ? [] : { clause: ` by ${subject}${part} since ${since}`, remedy };
+  });
+  const text = `The Demand ${name} is paused${causes.map((it) => it.clause).join(", and")}`;
+  const remedies = causes.map((it) => it.remedy).join(", then ");
+  return [problem("DEMAND_PAUSED", remedies ? `${text}. To continue, ${remedies}` : text)];
+}
+
+function kindProblems(name: string, queues: readonly DemandReport[], target: string): Problem[] {
+  const kinds = [...new Set(queues.flatMap(({ unknownKinds = [] }) => unknownKinds))].sort();
+  const [first] = kinds;
+  if (first === undefined) return [];
+  const names = kinds.slice(0, 10).map((kind) => kind || "items without a kind");
+  const more = kinds.length > names.length ? ` and ${kinds.length - names.length} more kinds` : "";
+  const text =
+    `Workers of the Demand ${name} give items back, because they have no code for ` +
+    `${names.join(", ")}${more}. Start a worker that has it`;
+  const isSafe = shellSafe.test(name) && validateKind(first || undefined) === undefined;
+  const command = `, or cancel them: spillway cancel ${target} ${name} --kind=${first}`;
+  return [problem("KIND_UNKNOWN", isSafe ? text + command : text)];
+}
+
+/** A batch is left out if its items only wait for their times, as those that sleep do. */
+function batchProblems(name: string, queues: readonly DemandReport[], target: string): Problem[] {
+  const stalled = queues.flatMap(({ counts, stalledBatches = [] }) =>
+    stalledBatches.filter(({ open }) => open === 0 || counts.ready + counts.leased > 0),
+  );
+  const [worst] = stalled.toSorted((one, other) => other.idleSeconds - one.idleSeconds);
+  if (worst === undefined) return [];
+  const { id, open, idleSeconds } = worst;
+  const why =
+    open === 0
+      ? "its next page finds no room in the queue"
+      : `${open} of its items ${open === 1 ? "is" : "are"} open`;
+  const others =
+    stalled.length > 1 ? `. Other batches that do not move: ${stalled.length - 1}` : "";
+  const text =
+    `A batch of the Demand ${name} has not moved for ${Math.floor(idleSeconds / 60)} min: ` +
+    `${why}${others}`;
+  // A pod names no batch without a token.
+  const [, parent] = id.split(".");
+  const command =
+    parent === undefined
+      ? `items ${target} ${name} shows the items with their batches`
+      : `explain ${target} ${parent} shows its parent`;
+  const isSafe = [name, parent ?? name].every((word) => shellSafe.test(word));
+  return [problem("BATCH_STALLED", isSafe ? `${text}. spillway ${command}` : text)];
+}
+
 function failingProblems({ name, failing }: DemandStatus, target: string): Problem[] {
   if (failing === undefined) return [];
   const { code, retrying, failed, done } = failing;
@@ -418,7 +479,7 @@ export function deadProblems(
       : `items ${target} ${name} --state dead`;
     const commands =
       `. spillway ${why} shows why. After you have corrected it, ` +
-      `spillway redrive ${target} ${name} tries them again`;
+      `spillway redrive ${target} ${name} --all tries them again`;
     const areShellSafe = [last.ticket || name, name].every((word) => shellSafe.test(word));
     const text = `${items} of the Demand ${name} ${areDead} with ${last.code || "no code"}`;
     problems.push(problem("ITEMS_DEAD", areShellSafe ? `${text}${commands}` : text));

@@ -18,6 +18,30 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
     help: "Items of a Demand, by state. Ended items count while their outcome is kept.",
     labels: ["demand", "state"],
   },
+  kindItems: {
+    kind: "gauge",
+    name: "spillway_kind_items",
+    help: "Items of a kind, by state. A Demand's first 100 kinds are named, and the rest are `other`.",
+    labels: ["demand", "kind", "state"],
+  },
+  kindDone: {
+    kind: "counter",
+    name: "spillway_kind_items_done_total",
+    help: "Items of a kind that got their result.",
+    labels: ["demand", "kind"],
+  },
+  kindFailed: {
+    kind: "counter",
+    name: "spillway_kind_attempts_failed_total",
+    help: "Attempts at items of a kind that failed.",
+    labels: ["demand", "kind"],
+  },
+  unknownKinds: {
+    kind: "gauge",
+    name: "spillway_demand_unknown_kinds",
+    help: "Kinds whose items workers have given back for a minute, because they lack the code.",
+    labels: demand,
+  },
   pendingItems: {
     kind: "gauge",
     name: "spillway_demand_pending_items",
@@ -45,7 +69,7 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   paused: {
     kind: "gauge",
     name: "spillway_demand_paused",
-    help: "1 while the Demand is paused, else 0.",
+    help: "1 while the manifest or a call has paused the Demand, else 0.",
     labels: demand,
   },
   limited: {
@@ -248,6 +272,7 @@ const demandGauges = [
   "pendingBytes",
   "maxPendingBytes",
   "paused",
+  "unknownKinds",
   "limited",
   "oldestReady",
   "providers",
@@ -269,22 +294,28 @@ export function observeItemTimes(handles: NodeHandles): (name: string, times: It
  * Copies the node's state into the metrics at each scrape. The engines do not know about metrics.
  */
 export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHandles): void {
-  const previousTotals = new Map<string, DemandTotals>();
+  const previous = new Map<string, Counted>();
   metrics.onCollect(() => {
     handles.items.reset();
+    handles.kindItems.reset();
     handles.scheduleTimes.reset();
     handles.scheduleNext.reset();
     for (const key of [...demandGauges, ...replicationGauges]) handles[key].reset();
     for (const [name, host] of node.demands.hosts) {
       const snapshot = host.snapshot();
-      count(handles, name, { now: snapshot.totals, before: previousTotals.get(name) });
-      previousTotals.set(name, snapshot.totals);
+      count(handles, name, snapshot, previous.get(name));
+      previous.set(name, { totals: snapshot.totals, kinds: snapshot.kinds });
       const { replication, database } = snapshot;
       if (database !== undefined) setDatabase(handles, name, database);
       if (replication !== undefined) setReplication(handles, name, replication);
       if (replication !== undefined && replication.role !== "primary") continue;
       for (const [state, count] of Object.entries(snapshot.counts)) {
         handles.items.set({ demand: name, state }, count);
+      }
+      for (const { name: kind, counts = {} } of snapshot.kinds ?? []) {
+        for (const [state, count] of Object.entries<number>(counts)) {
+          handles.kindItems.set({ demand: name, kind, state }, count);
+        }
       }
       setSchedules(handles, name, host.queue.schedules());
       const gauges = gaugesOf(snapshot, host.options.queue);
@@ -334,6 +365,7 @@ function gaugesOf(
     pendingBytes: snapshot.pendingBytes,
     maxPendingBytes: limits.maxBytes,
     paused: snapshot.paused ? 1 : 0,
+    unknownKinds: snapshot.unknownKinds?.length ?? 0,
     limited: snapshot.limited?.items ?? 0,
     oldestReady: snapshot.oldestReadySeconds,
     providers: snapshot.providers.length,
@@ -341,17 +373,22 @@ function gaugesOf(
   };
 }
 
-/**
- * Increments the counters. A Demand that was recreated counts from 0, so its whole total is new.
- */
-function count(
-  handles: NodeHandles,
-  name: string,
-  totals: { readonly now: DemandTotals; readonly before: DemandTotals | undefined },
-): void {
+type Counted = Pick<DemandSnapshot, "totals" | "kinds">;
+
+/** Increments the counters by what has happened since the scrape before. */
+function count(handles: NodeHandles, name: string, now: Counted, before: Counted | undefined) {
   for (const key of countedTotals) {
-    const before = totals.before?.[key] ?? 0;
-    const increase = totals.now[key] - before;
-    handles[key].inc({ demand: name }, increase >= 0 ? increase : totals.now[key]);
+    handles[key].inc({ demand: name }, increaseOf(now.totals[key], before?.totals[key]));
   }
+  const earlier = new Map(before?.kinds?.map((it) => [it.name, it]));
+  for (const { name: kind, doneItems, failedAttempts } of now.kinds ?? []) {
+    const [labels, last] = [{ demand: name, kind }, earlier.get(kind)];
+    handles.kindDone.inc(labels, increaseOf(doneItems, last?.doneItems));
+    handles.kindFailed.inc(labels, increaseOf(failedAttempts, last?.failedAttempts));
+  }
+}
+
+/** A queue that was recreated counts from 0, so its whole total is new. */
+function increaseOf(total: number, before = 0): number {
+  return total >= before ? total - before : total;
 }

@@ -486,6 +486,19 @@ groups:
             last 15 minutes: a worker rejected them, or all attempts failed.
           runbook_url: docs/runbooks/dead-letters.md
 
+      - alert: SpillwayKindUnknown
+        # Such items neither fail nor stay ready, so no other alert sees them.
+        expr: max by (namespace, demand) (spillway_demand_unknown_kinds) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Workers give items back, because they lack their kind.
+          description: >-
+            For 15 minutes, workers have given items of Demand {{ $labels.namespace }}/{{ $labels.demand }} back,
+            because they have no code for their kind. spillway status names the kinds.
+          runbook_url: docs/runbooks/kind-unknown.md
+
       - alert: SpillwayAttemptsFailing
         expr: >-
           sum by (namespace, demand) (rate(spillway_demand_attempts_failed_total[15m]))

@@ -181,6 +181,32 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 15m
 
+  - name: SpillwayKindUnknown fires while workers keep giving a kind back
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x30
+      - series: spillway_demand_unknown_kinds{namespace="shop",pod="web-0",demand="thumbnails"}
+        values: 0x5 1x25
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 25m
+        exp_samples:
+          - labels: >-
+              ALERTS{alertname="SpillwayKindUnknown",alertstate="firing",severity="warning",
+              namespace="shop",demand="thumbnails"}
+            value: 1
+  - name: SpillwayKindUnknown is silent during a rollout that brings the kind
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x30
+      - series: spillway_demand_unknown_kinds{namespace="shop",pod="web-0",demand="thumbnails"}
+        values: 0x5 1x10 0x15
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+
   - name: SpillwayDeadLetters fires when an item dies
     interval: 1m
     input_series:

@@ -120,8 +120,28 @@ const attempts: readonly Situation[] = [
     name: "given-up",
     what: "Items were given up: the program rejected them, or all attempts failed.",
     says: { status: ["ITEMS_DEAD", "dead, the last with BROKEN"], alert: "SpillwayDeadLetters" },
-    next: "`spillway explain` shows why. Correct the cause, then run `spillway redrive -n NAMESPACE DEMAND`.",
+    next: "`spillway explain` shows why. Correct the cause, then run `spillway redrive -n NAMESPACE DEMAND --all`.",
     reproducedBy: "pods",
+  },
+  {
+    name: "unknown-kind",
+    what: "No worker has the code for a kind, so its items come back again and again.",
+    says: { status: ["KIND_UNKNOWN", "have no code for"], alert: "SpillwayKindUnknown" },
+    next: "Release workers that have the kind, or run `spillway cancel -n NAMESPACE DEMAND --kind KIND`.",
+    reproducedBy: {
+      file: "test/unit/cli/inspect/work-status.jobs.test.ts",
+      test: "the kinds that workers lack are named once for all queues",
+    },
+  },
+  {
+    name: "stalled-batch",
+    what: "A batch has not moved for ten minutes, so its parent waits.",
+    says: { status: ["BATCH_STALLED", "has not moved"] },
+    next: "`spillway items -n NAMESPACE DEMAND --batch ID` lists its items, and `spillway explain` says why one waits. If none is open, other items fill the queue: add workers, or raise `queue.maxItems`.",
+    reproducedBy: {
+      file: "test/unit/cli/inspect/work-status.jobs.test.ts",
+      test: "a stalled batch is a problem, unless its items only wait for their times",
+    },
   },
   {
     name: "dropping",
@@ -283,9 +303,9 @@ const resources: readonly Situation[] = [
   },
   {
     name: "halted",
-    what: "Somebody paused the Demand: `spec.paused` is true.",
+    what: "Somebody paused the Demand, with `spec.paused` or with a call.",
     says: { condition: "Ready=False Paused", status: ["DEMAND_PAUSED", "is paused"] },
-    next: "Set `spec.paused` to false to continue.",
+    next: "`spillway status` says which, and since when. Set `spec.paused` to false, or run `spillway resume -n NAMESPACE DEMAND`.",
     reproducedBy: "pods",
   },
   {

@@ -47,6 +47,25 @@ describe("metrics of a demand", () => {
     ]);
   });
 
+  test("count the items of each kind, and each result once", async () => {
+    const echo = [{ name: "echo" }];
+    const { cluster, web, values } = await mirrored({ demands: echo, capabilities: echo });
+    await cluster.after(web.node.demands.add("echo", new Uint8Array(), { kind: "crop" }), 1_000);
+    const labels = 'demand="echo",kind="crop"';
+    expect(await values("spillway_kind_items")).toContain(
+      `spillway_kind_items{${labels},state="ready"} 1`,
+    );
+    const { lease } = await cluster.pull(web, "echo");
+    const complete = { kind: "complete", result: new Uint8Array() } as const;
+    await cluster.after(web.node.capabilities.settle(lease, complete), 1_000);
+    expect(await values("spillway_kind_attempts_failed_total")).toEqual([
+      `spillway_kind_attempts_failed_total{${labels}} 0`,
+    ]);
+    expect(await values("spillway_kind_items_done_total")).toEqual([
+      `spillway_kind_items_done_total{${labels}} 1`,
+    ]);
+  });
+
   test("are deleted when the demand is removed", async () => {
     const { web, values } = await mirrored({ demands: [{ name: "echo" }] });
     expect(await values("spillway_demand_pending_items")).toHaveLength(1);

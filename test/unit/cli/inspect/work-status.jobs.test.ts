@@ -1,0 +1,58 @@
+import { expect, test } from "vitest";
+import { workStatus } from "../../../../cli/inspect/index.ts";
+import type { DemandReport } from "../../../../sidecar/reports/demand-report.ts";
+import { noItems } from "../../../../sidecar/work/items/kinds.ts";
+import { DemandRig } from "../../../support/demand-rig.ts";
+import { withFacts } from "../../../support/message-facts.ts";
+
+/** The problems of a Demand with one queue for each argument. */
+function problemsOf(...queues: readonly Partial<DemandReport>[]) {
+  const rig = new DemandRig({ desiredProviders: 1 });
+  rig.provider("worker");
+  const sidecars = queues.map((queue, index) => {
+    const demands = [{ ...rig.queue.report(0), ...queue }];
+    const report = { ok: true, demands, capabilities: [], tiers: [], peers: [] } as const;
+    return { name: `web-${index}`, nodeId: `web-${index}`, report };
+  });
+  return workStatus(sidecars, "-n shop").problems;
+}
+
+test("a pause has its cause, its start, its remedy, and the queues that it covers", () => {
+  const pausedBy = (by: string) => ({
+    paused: true,
+    pauses: [{ by, since: "2030-01-31T09:00:00.000Z" }],
+  });
+  expect(problemsOf(pausedBy("call"), {})).toEqual([
+    {
+      code: "DEMAND_PAUSED",
+      text: withFacts("a call", "1 of 2", "2030-01-31T09:00:00Z", "spillway resume -n shop thumbs"),
+    },
+  ]);
+  const [byManifest] = problemsOf(pausedBy("manifest"));
+  expect(byManifest?.text).toEqual(withFacts("manifest", "spec.paused"));
+  expect(byManifest?.text).not.toContain("resume");
+});
+
+test("the kinds that workers lack are named once for all queues", () => {
+  expect(problemsOf({ unknownKinds: ["resize", "crop"] }, { unknownKinds: ["crop"] })).toEqual([
+    { code: "KIND_UNKNOWN", text: withFacts("have no code for crop, resize", "--kind=crop") },
+  ]);
+  expect(problemsOf({ unknownKinds: ["$(reboot)"] })[0]?.text).not.toContain("spillway");
+});
+
+test("a stalled batch is a problem, unless its items only wait for their times", () => {
+  const batch = { id: "1.CgYIARIB.0.send", open: 3, idleSeconds: 720 };
+  const [waiting, sleeping] = [
+    { ...noItems(), ready: 3 },
+    { ...noItems(), delayed: 3 },
+  ];
+  expect(problemsOf({ counts: waiting, stalledBatches: [batch] })).toEqual([
+    {
+      code: "BATCH_STALLED",
+      text: withFacts("has not moved", "12 min", "spillway explain -n shop CgYIARIB"),
+    },
+  ]);
+  expect(problemsOf({ counts: sleeping, stalledBatches: [batch] })).toEqual([]);
+  const withoutRoom = { counts: sleeping, stalledBatches: [{ ...batch, id: "", open: 0 }] };
+  expect(problemsOf(withoutRoom)).toMatchObject([{ text: withFacts("no room") }]);
+});
