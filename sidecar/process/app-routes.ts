@@ -8,7 +8,12 @@ import { contractRoutes } from "../work/api/http/contract-routes.ts";
 import { adminRoutes } from "../work/api/http/admin-routes.ts";
 import { demandRoutes } from "../work/api/http/demand-routes.ts";
 import { addRoute, itemRoutes } from "../work/api/http/item-routes.ts";
-import { completeRoute, leaseRoutes, settleRoute } from "../work/api/http/lease-routes.ts";
+import {
+  checkpointRoutes,
+  completeRoute,
+  leaseRoutes,
+  settleRoute,
+} from "../work/api/http/lease-routes.ts";
 import { PresenceRegistry } from "../work/api/http/presence-registry.ts";
 import { Settler } from "../work/api/http/settlements.ts";
 import { eventsRoute } from "../sessions/api/http/events-route.ts";
@@ -42,9 +47,10 @@ export function appRoutes(
       pullRoute(settlements, context, presences, settler);
       settleRoute(settlements, settler);
     });
-    await app.register(async (sessions) => {
-      acceptBytes(sessions, context);
-      writeSessionRoute(sessions, context);
+    await app.register(async (bytes) => {
+      acceptBytes(bytes, context);
+      writeSessionRoute(bytes, context);
+      checkpointRoutes(bytes, context);
     });
     await app.register(async (sessions) => {
       // These have no body, but clients still send a content type. That must not fail a sign-out.

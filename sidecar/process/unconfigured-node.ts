@@ -35,6 +35,7 @@ export function unconfiguredNode(health: Health): NodeService {
       pull: refuseLater,
       settle: refuseLater,
       capabilityOfLease: () => undefined,
+      checkpointOf: refuse,
       openPresence: refuse,
       reportNotReady: () => undefined,
       reportRefusedResult: () => undefined,

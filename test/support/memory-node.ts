@@ -354,6 +354,12 @@ export class MemoryNode implements NodeService, WorkService {
     return this.#ofLease(lease) === undefined ? undefined : this.#options.capability;
   }
 
+  checkpointOf(lease: string): Result<Uint8Array | undefined> {
+    const item = this.#ofLease(lease);
+    if (item === undefined) return refuse("UNKNOWN_LEASE");
+    return item.lease === lease ? { ok: true, value: item.checkpoint } : refuse("STALE_LEASE");
+  }
+
   async settle(lease: string, settlement: Settlement): Promise<Result<SettlementResult>> {
     this.settled.push({ lease, verb: settlement });
     const item = this.#ofLease(lease);

@@ -268,6 +268,15 @@ const pushAnswers = [
     "As `fail` with `holdKey`: no item of this fairness key starts for that long, and no attempt " +
       "is counted. A value that is no duration is ignored",
   ],
+  [
+    "any status with a header such as `Spillway-Sleep: 1h`",
+    "As `release` with `sleep`: the item comes back after that time, and no attempt is counted. " +
+      "If the value is no duration, or above 168h, the item is dead",
+  ],
+  [
+    "any status with the header `Spillway-Unknown-Kind: true`",
+    "As `release` with `unknownKind`: the item comes back after a backoff, and no attempt is counted",
+  ],
   ["any other status", "The item is given up. Its state is `dead`"],
   [
     "no connection",
@@ -280,8 +289,9 @@ function pushSection(): string {
   return `## Push
 
 If a Capability has \`deliver\`, the sidecar sends each item as \`POST http://127.0.0.1:PORT/PATH\`. The body is the request message as
-JSON. The headers are \`Spillway-Ticket\`, \`Spillway-Attempt\` and, if they apply, \`Spillway-Is-Last-Attempt: true\`, \`Spillway-Holds\`,
-\`Spillway-Scheduled-At\` and \`traceparent\`. Your response decides what happens to the item:
+JSON. The headers are \`Spillway-Ticket\`, \`Spillway-Lease\`, \`Spillway-Attempt\` and, if they apply, \`Spillway-Is-Last-Attempt: true\`,
+\`Spillway-Holds\`, \`Spillway-Scheduled-At\`, \`Spillway-Kind\`, \`Spillway-Batch\`, \`Spillway-Generation\`, \`Spillway-Checkpoint-Bytes\`
+and \`traceparent\`. Your response decides what happens to the item:
 
 ${["| your response | meaning |", "|---|---|", ...rows].join("\n")}
 

@@ -79,6 +79,11 @@ export class Capabilities implements ProviderService {
     return this.#holderOf(lease)?.name;
   }
 
+  checkpointOf(lease: string): Result<Uint8Array | undefined> {
+    const found = this.#holderOf(lease)?.checkpointOf(lease);
+    return found ?? { ok: false, refusal: leaseRefusal(lease) };
+  }
+
   openPresence(
     capability: string,
     onEnd?: () => void,

@@ -183,6 +183,11 @@ export class CapabilityHost implements ChannelHandler {
     return this.#pool.holds(lease);
   }
 
+  /** See ProviderService.checkpointOf. */
+  checkpointOf(lease: string): Result<Uint8Array | undefined> {
+    return this.#pool.checkpointOf(lease);
+  }
+
   snapshot(): CapabilitySnapshot {
     return this.#pool.snapshot(this.#components.clock.nowMs());
   }

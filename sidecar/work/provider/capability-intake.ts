@@ -190,6 +190,8 @@ function start(
   nowMs: number,
 ): void {
   state.leases.setPhase(lease, "running");
+  // A view would retain the whole message.
+  if (lease.item?.checkpoint) lease.checkpoint = Uint8Array.from(lease.item.checkpoint);
   lease.item = undefined;
   lease.presence = presence;
   lease.autoRenewed = presence !== undefined;

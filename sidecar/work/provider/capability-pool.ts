@@ -30,6 +30,9 @@ import {
 import type { CapabilityOptions } from "./capability-options.ts";
 import { CapabilityState } from "./capability-state.ts";
 import { settle, handleSaved, handleSettled, handleLeaseAction } from "./capability-settlements.ts";
+import { refused, type WorkResult } from "../core/refusal.ts";
+import { leaseRefusal } from "../core/ticket.ts";
+import { staleRefusal } from "./lapsed-lease.ts";
 import { capabilitySnapshot } from "./capability-views.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
@@ -221,6 +224,13 @@ export class CapabilityPool {
    */
   holds(lease: string): boolean {
     return this.#state.leases.get(lease) !== undefined || this.#state.settlementCache.has(lease);
+  }
+
+  /** The checkpoint of a running attempt, if it has one. */
+  checkpointOf(token: string): WorkResult<Uint8Array | undefined> {
+    const lease = this.#state.leases.get(token);
+    if (lease?.phase === "running") return { ok: true, value: lease.checkpoint };
+    return refused(lease === undefined ? leaseRefusal(token) : staleRefusal(lease));
   }
 
   snapshot(nowMs: number): CapabilitySnapshot {

@@ -141,6 +141,8 @@ export function handleSaved(state: CapabilityState, channel: PoolChannel, saved:
     refusalCode === "PAYLOAD_TOO_LARGE"
       ? { code: refusalCode, detail }
       : { code: "QUEUE_FULL", detail, retryAfterMs: fullRetryMs };
+  const sent = lease.save.message?.kind;
+  if (refusalCode === undefined && sent?.case === "save") lease.checkpoint = sent.value.checkpoint;
   const confirmed = { kind: "settled", state: "leased", cancelled: false } as const;
   state.endSave(lease, refusalCode === undefined ? confirmed : { kind: "refused", refusal });
 }

@@ -5,16 +5,33 @@ import type { PulledItem } from "./work-service.ts";
 /** The fields of a pull in JSON. Those that are undefined are left out of it. */
 export function deliveryFields(item: PulledItem) {
   const { ticket, lease, attempt, isLastAttempt, holds, deadlineMs, traceparent } = item;
+  const { kind, batch, generation } = item;
   const atMs = item.scheduledEpochMs;
   const deadline = deadlineMs === undefined ? undefined : formatDurationMs(deadlineMs);
   const scheduledAt = atMs === undefined ? undefined : new Date(atMs).toISOString();
-  return { ticket, lease, attempt, isLastAttempt, holds, deadline, scheduledAt, traceparent };
+  return {
+    ticket,
+    lease,
+    attempt,
+    isLastAttempt,
+    holds,
+    deadline,
+    scheduledAt,
+    traceparent,
+    kind,
+    batch,
+    generation,
+  };
 }
 
-/** The same as headers, for a push and for a pull whose body is the request. */
+/**
+ * The same as headers, for a push and for a pull whose body is the request. A checkpoint is too
+ * large for a header, so the worker gets its size, and reads it by its lease.
+ */
 export function deliveryHeaders(item: PulledItem): Record<string, string> {
   const { ticket, lease, attempt, isLastAttempt, holds, deadline, scheduledAt, traceparent } =
     deliveryFields(item);
+  const { kind, batch, generation, checkpoint } = item;
   return {
     "spillway-ticket": ticket,
     "spillway-lease": lease,
@@ -24,5 +41,9 @@ export function deliveryHeaders(item: PulledItem): Record<string, string> {
     ...(deadline !== undefined && { "spillway-deadline": deadline }),
     ...(scheduledAt !== undefined && { "spillway-scheduled-at": scheduledAt }),
     ...(traceparent !== undefined && { traceparent }),
+    ...(kind !== undefined && { "spillway-kind": kind }),
+    ...(batch !== undefined && { "spillway-batch": batch }),
+    ...(generation !== undefined && { "spillway-generation": String(generation) }),
+    ...(checkpoint !== undefined && { "spillway-checkpoint-bytes": String(checkpoint.length) }),
   };
 }

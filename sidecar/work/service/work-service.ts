@@ -245,6 +245,11 @@ export interface ProviderService {
   /** The Capability that holds this lease, or undefined if the lease is unknown. */
   capabilityOfLease(lease: string): string | undefined;
   /**
+   * The checkpoint of a running attempt: the last that the queue has confirmed, or else that of the
+   * delivery. Refusals: STALE_LEASE, UNKNOWN_LEASE.
+   */
+  checkpointOf(lease: string): Result<Uint8Array | undefined>;
+  /**
    * Resolves once the Demand has recorded the settlement. The caller must have checked a result
    * against the Capability's current contract. Refusals: STALE_LEASE, UNKNOWN_LEASE,
    * INVALID_PAYLOAD, and for a checkpoint PAYLOAD_TOO_LARGE and QUEUE_FULL.

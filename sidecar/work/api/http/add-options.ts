@@ -1,13 +1,14 @@
 /** Parses the options of an add, from headers (one item) or from JSON (a batch). */
 import { isUtf8 } from "node:buffer";
 import type { Socket } from "node:net";
-import { validateKey, maxKeyLength } from "../../../../runtime/pure/item-key.ts";
+import { kindForm, validateKey, maxKeyLength } from "../../../../runtime/pure/item-key.ts";
 import { validTraceparent } from "../../../../runtime/pure/trace-context.ts";
 import { formatDuration, type Timers } from "../../../../runtime/index.ts";
 import { longPoll } from "../../../http/server/connection-queue.ts";
 import { parseDurationField } from "../../../http/bodies/duration-field.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import type { Result, Refusal } from "../../../refusals/refusal.ts";
+import { maxAttemptsLimit } from "../../core/limits.ts";
 import type { AddOptions } from "../../service/work-service.ts";
 
 const key = { type: "string", minLength: 1, maxLength: maxKeyLength } as const;
@@ -56,6 +57,25 @@ const unique = {
     "delay, and returns its ticket. If it runs, one more may wait behind it. A delay debounces: " +
     `the item starts after ten delays at the latest. ${ofQueue} each pod may have such an item.`,
 } as const;
+const ifExists = {
+  type: "string",
+  enum: ["replace", "keep"],
+  description:
+    "With `keep`, an item that has the unique key and waits or runs is left as it is, and the " +
+    "call returns its ticket. Default: `replace`.",
+} as const;
+const kind = {
+  type: "string",
+  maxLength: kindForm.maxLength,
+  description:
+    "The sort of work, in letters, digits and `_-.:/`. Workers get it, and filters select by it.",
+} as const;
+const maxAttempts = {
+  type: "integer",
+  minimum: 1,
+  maximum: maxAttemptsLimit,
+  description: "Instead of `retry.maxAttempts` of the Demand.",
+} as const;
 const submitter = {
   ...key,
   description: "Name of the sender. A stream of outcomes can be limited to it.",
@@ -89,6 +109,9 @@ export const addHeadersSchema = {
     "spillway-ordering-key": keyHeader(ordering),
     "spillway-fairness-key": keyHeader(fairness),
     "spillway-unique-key": keyHeader(unique),
+    "spillway-if-exists": ifExists,
+    "spillway-kind": kind,
+    "spillway-max-attempts": maxAttempts,
     "spillway-submitter": keyHeader(submitter),
     traceparent,
     prefer: {
@@ -112,6 +135,9 @@ export const addOptionsSchema = {
     orderingKey: ordering,
     fairnessKey: fairness,
     uniqueKey: unique,
+    ifExists,
+    kind,
+    maxAttempts,
     submitter,
     traceparent,
   },
@@ -128,6 +154,9 @@ export interface AddOptionsInput {
   readonly orderingKey?: string | undefined;
   readonly fairnessKey?: string | undefined;
   readonly uniqueKey?: string | undefined;
+  readonly ifExists?: "replace" | "keep" | undefined;
+  readonly kind?: string | undefined;
+  readonly maxAttempts?: number | undefined;
   readonly submitter?: string | undefined;
   readonly traceparent?: string | undefined;
 }
@@ -141,6 +170,9 @@ export interface AddHeaders {
   readonly "spillway-ordering-key"?: string;
   readonly "spillway-fairness-key"?: string;
   readonly "spillway-unique-key"?: string;
+  readonly "spillway-if-exists"?: "replace" | "keep";
+  readonly "spillway-kind"?: string;
+  readonly "spillway-max-attempts"?: number;
   readonly "spillway-submitter"?: string;
   readonly traceparent?: string;
   readonly prefer?: string;
@@ -159,6 +191,9 @@ export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
     orderingKey: decodeKeyHeader(headers["spillway-ordering-key"]),
     fairnessKey: decodeKeyHeader(headers["spillway-fairness-key"]),
     uniqueKey: decodeKeyHeader(headers["spillway-unique-key"]),
+    ifExists: headers["spillway-if-exists"],
+    kind: headers["spillway-kind"],
+    maxAttempts: headers["spillway-max-attempts"],
     submitter: decodeKeyHeader(headers["spillway-submitter"]),
     traceparent: headers.traceparent,
   };
@@ -173,6 +208,9 @@ const headerNames: Readonly<Record<Exclude<keyof AddOptionsInput, "runAt">, stri
   orderingKey: "Spillway-Ordering-Key",
   fairnessKey: "Spillway-Fairness-Key",
   uniqueKey: "Spillway-Unique-Key",
+  ifExists: "Spillway-If-Exists",
+  kind: "Spillway-Kind",
+  maxAttempts: "Spillway-Max-Attempts",
   submitter: "Spillway-Submitter",
   traceparent: "traceparent",
 };
@@ -211,6 +249,11 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
       refusal: { code: "INVALID_ARGUMENT", detail, fieldPath, bound: maxKeyLength },
     };
   }
+  if (input.ifExists !== undefined && input.uniqueKey === undefined) {
+    const fieldPath = pathOf("ifExists");
+    const detail = `${fieldPath} needs ${pathOf("uniqueKey")}, by which the existing item is found.`;
+    return { ok: false, refusal: { code: "INVALID_ARGUMENT", detail, fieldPath } };
+  }
   const delayMs = parseDurationField(input.delay, pathOf("delay"));
   if (!delayMs.ok) return delayMs;
   const deadlineMs = parseDurationField(input.deadline, pathOf("deadline"));
@@ -224,6 +267,9 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
     orderingKey: input.orderingKey,
     fairnessKey: input.fairnessKey,
     uniqueKey: input.uniqueKey,
+    keepExisting: input.ifExists === "keep" || undefined,
+    kind: input.kind,
+    maxAttempts: input.maxAttempts,
     submitter: input.submitter,
     withoutOutcome: true,
     traceparent: validTraceparent(input.traceparent),

@@ -21,7 +21,7 @@ import { maxFilterTickets } from "../../queue/item-validation.ts";
 import type { Bulk, BulkResult, WorkService } from "../../service/work-service.ts";
 import { parseWait } from "./add-options.ts";
 import { batchIdSchema, filterFields, type FilterInput, parseFilter } from "./item-filter.ts";
-import { countsSchema, coveredPodSchema, ticketSchema } from "./item-schemas.ts";
+import { countsSchema, coveredPodSchema, restartSchema, ticketSchema } from "./item-schemas.ts";
 import type { WorkContext } from "./work-context.ts";
 
 const tag = { tags: ["Work, administration"] } as const;
@@ -65,11 +65,6 @@ const changeFields = {
   ...sliceFields,
 } as const;
 
-const restart = {
-  type: "boolean",
-  description: "Dead items start from their beginning, without their checkpoints.",
-} as const;
-
 const redriveResponse = {
   skipped: {
     ...count,
@@ -101,7 +96,7 @@ const changes = {
   },
 } as const;
 
-/** Runs slices until none follows, the limit is reached, the wait is over or the client has gone. */
+/** Runs slices until the last one, the limit, the end of the wait, or a disconnect. */
 async function runBulk(
   work: WorkService,
   reply: FastifyReply,
@@ -159,7 +154,7 @@ function changeRoute(app: FastifyInstance, { node }: WorkContext, action: keyof 
         `${changes[action].description} It covers the items that existed when it began, the ` +
         `oldest first, and the queue goes on meanwhile. ${onePodNote}`,
       params: demandParams,
-      body: closedObject({ ...changeFields, ...(isRedrive && { restart }) }),
+      body: closedObject({ ...changeFields, ...(isRedrive && { restart: restartSchema }) }),
       response: {
         200: jsonResponse(
           isRedrive

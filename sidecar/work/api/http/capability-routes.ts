@@ -155,6 +155,7 @@ const pullSchema = {
     "The body is the request " +
     "message. The headers are `Spillway-Ticket`, `Spillway-Lease`, `Spillway-Attempt`, " +
     "`Spillway-Is-Last-Attempt`, `Spillway-Holds`, `Spillway-Deadline`, `Spillway-Scheduled-At`, " +
+    "`Spillway-Kind`, `Spillway-Batch`, `Spillway-Generation`, `Spillway-Checkpoint-Bytes`, " +
     "`Spillway-Contract` and `traceparent`. Status 204 means that there was no item.",
   params: capabilityParams,
   headers: {
@@ -193,6 +194,10 @@ const pullSchema = {
               holds: { ...number, description: "How often it was failed with `holdKey`, if ever." },
               scheduledAt: { ...text, description: "The time of its schedule, or its `runAt`." },
               traceparent: text,
+              kind: text,
+              batch: { ...text, description: "The id of the batch that has added it." },
+              generation: { ...number, description: "How often it was restarted, if ever." },
+              checkpoint: { ...text, description: "The last one that was saved, in base64." },
             },
           },
         },
@@ -357,7 +362,10 @@ async function sendPulled(
   const { request, reply, contract } = exchange;
   const protobufType = preferredProtobufType(request);
   if (protobufType === undefined) {
-    const requestBytes = items.reduce((sum, item) => sum + item.request.length, 0);
+    const requestBytes = items.reduce(
+      (sum, it) => sum + it.request.length + (it.checkpoint?.length ?? 0),
+      0,
+    );
     const expectedBytes = Math.min(requestBytes, apiLimits.pullJsonLength);
     void reply.type(`${jsonMediaType}; charset=utf-8`);
     return sendWithinBudget(reply, context, expectedBytes, pullRenderer(context, exchange, items));
@@ -387,7 +395,8 @@ function pulledJson(context: WorkContext, contract: ResolvedContract, item: Pull
     rejectPayload(context, item, decoded.failure);
     return [];
   }
-  return [{ ...deliveryFields(item), request: decoded.value }];
+  const checkpoint = item.checkpoint && Buffer.from(item.checkpoint).toString("base64");
+  return [{ ...deliveryFields(item), checkpoint, request: decoded.value }];
 }
 
 function presenceRoute(

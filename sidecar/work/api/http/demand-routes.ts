@@ -18,7 +18,7 @@ import {
   problemResponses,
 } from "../../../http/bodies/response-schemas.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
-import { itemSchema, coveredPodSchema } from "./item-schemas.ts";
+import { countsSchema, itemSchema, coveredPodSchema } from "./item-schemas.ts";
 import { filterFields, type FilterInput, parseFilter } from "./item-filter.ts";
 
 const tag = { tags: ["Work, producer side"] } as const;
@@ -168,6 +168,37 @@ const demandSchema = {
       },
     },
     paused: { type: "boolean" },
+    pauses: {
+      type: "array",
+      description: "Why it is paused, and since when.",
+      items: responseObject({ by: { ...text, enum: ["manifest", "call"] }, since: time }),
+    },
+    kinds: {
+      type: "array",
+      description:
+        "The first 100 kinds, and `other` for the rest. `doneItems` and `failedAttempts` count " +
+        "from the start of this primary.",
+      items: responseObject({
+        name: text,
+        counts: countsSchema,
+        doneItems: number,
+        failedAttempts: number,
+      }),
+    },
+    unknownKinds: {
+      type: "array",
+      description:
+        "The kinds whose items workers have given back for a minute, because they lack the code. " +
+        "The empty name stands for items without a kind.",
+      items: text,
+    },
+    stalledBatches: {
+      type: "array",
+      description:
+        "Up to ten unfinished batches that have not moved for ten minutes. If `open` is 0, the " +
+        "next page finds no room.",
+      items: responseObject({ id: text, open: number, idleSeconds: number }),
+    },
   },
 } as const;
 
@@ -261,8 +292,9 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
       summary: "Lists the items of a Demand that match a filter.",
       description:
         "Items that were added at the same pod are listed together, the oldest first. Ended items " +
-        "are listed while their outcome is kept. A page may have fewer than `limit` if results " +
-        "are large. With `Memory` and `Disk`, the list covers only the queue of this pod.",
+        "are listed while their outcome is kept. Open and dead items have their `request`. A " +
+        "page may have fewer than `limit` if payloads are large. With `Memory` and `Disk`, the " +
+        "list covers only the queue of this pod.",
       params: demandParams,
       querystring: closedObject({ ...pageQuerySchema.properties, ...filterFields }),
       response: {

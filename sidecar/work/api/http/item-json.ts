@@ -25,6 +25,9 @@ export interface ItemJson {
   readonly ticket: string;
   readonly demand: string;
   readonly state: string;
+  readonly kind?: string;
+  /** The id of the batch that has added it. */
+  readonly batch?: string;
   readonly attempts: { readonly acquired: number; readonly failed: number };
   readonly priority: number;
   /** RFC 3339. */
@@ -35,7 +38,9 @@ export interface ItemJson {
   readonly outcome?: OutcomeJson;
   /** For a dead item: a `POST` to this path starts its next run. */
   readonly redrive?: string;
-  /** This field and the next are only set for a dead item that is read by its ticket. */
+  /** Only in a list: why it, or its last attempt, has failed. */
+  readonly failure?: ItemInfo["failure"];
+  /** A list has it for open and dead items, and a lookup for a dead one. */
   readonly request?: Uint8Array;
   /**
    * The request in base64, if the contract is no longer configured or the JSON would be too long.
@@ -99,14 +104,16 @@ export function payloadBytesOf({ outcome, request }: ItemInfo): number {
   return resultBytes + (request?.length ?? 0);
 }
 
-/** Expensive, because it decodes the result, or the request of a dead item. */
+/** Expensive, because it decodes the result, or the request. */
 function itemJson(item: ItemInfo, contracts: Contracts, clocks: ClockReadings): ItemJson {
   const { ticket, demand, state, acquired, failed, priority, provider, progress, outcome } = item;
-  const { request, lastAttempts } = item;
+  const { kind, batch, failure, request, lastAttempts } = item;
   return {
     ticket,
     demand,
     state,
+    kind,
+    batch,
     attempts: { acquired, failed },
     priority,
     createdAt: dateOf(item.createdAtMs, clocks),
@@ -117,6 +124,7 @@ function itemJson(item: ItemInfo, contracts: Contracts, clocks: ClockReadings): 
     },
     ...(outcome === undefined ? {} : { outcome: outcomeJson(outcome, demand, contracts) }),
     ...(state === "dead" ? { redrive: `/v1/items/${ticket}/redrive` } : {}),
+    failure,
     ...(request === undefined ? {} : requestJson(request, demand, contracts)),
     lastAttempts: lastAttempts?.map((attempt) => attemptJson(attempt, clocks)),
   };

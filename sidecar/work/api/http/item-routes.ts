@@ -26,7 +26,13 @@ import {
   problemResponses,
 } from "../../../http/bodies/response-schemas.ts";
 import { closedObject, nameSchema } from "../../../http/bodies/schemas.ts";
-import { explanationSchema, itemSchema, itemStateSchema, ticketSchema } from "./item-schemas.ts";
+import {
+  explanationSchema,
+  itemSchema,
+  itemStateSchema,
+  restartSchema,
+  ticketSchema,
+} from "./item-schemas.ts";
 
 const tag = { tags: ["Work, producer side"] } as const;
 
@@ -273,7 +279,7 @@ function cancelRoute(app: FastifyInstance, context: WorkContext): void {
 }
 
 function redriveRoute(app: FastifyInstance, context: WorkContext): void {
-  app.route<{ Params: { ticket: string } }>({
+  app.route<{ Params: { ticket: string }; Body: { readonly restart?: boolean } }>({
     method: "POST",
     url: "/v1/items/:ticket/redrive",
     schema: {
@@ -284,6 +290,7 @@ function redriveRoute(app: FastifyInstance, context: WorkContext): void {
         "A dead item gets all its attempts again. A delayed one continues with those that it " +
         "has left, whether it waits for a retry or for its producer's delay.",
       params: ticketParams,
+      body: closedObject({ restart: restartSchema }),
       response: {
         200: itemResponse,
         ...problemResponses(
@@ -298,7 +305,7 @@ function redriveRoute(app: FastifyInstance, context: WorkContext): void {
       },
     },
     handler: async (request, reply) => {
-      const redriven = await context.node.work.redrive(request.params.ticket);
+      const redriven = await context.node.work.redrive(request.params.ticket, request.body.restart);
       return redriven.ok
         ? sendItem(context, request, reply, redriven.value)
         : sendProblem(reply, redriven.refusal);

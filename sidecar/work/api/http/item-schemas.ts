@@ -70,6 +70,12 @@ export const countsSchema = {
   properties: Object.fromEntries(itemStates.map((state) => [state, count])),
 } as const;
 
+export const restartSchema = {
+  type: "boolean",
+  description:
+    "A dead item starts from its beginning: it loses its checkpoint, and gets the next generation.",
+} as const;
+
 const progressSchema = {
   type: "object",
   description: "The latest `progress` that the worker sent with a heartbeat.",
@@ -100,6 +106,8 @@ export const itemSchema = {
     ticket: { type: "string" },
     demand: { type: "string" },
     state: itemStateSchema,
+    kind: { type: "string" },
+    batch: { type: "string", description: "The id of the batch that has added it." },
     attempts: {
       type: "object",
       required: ["acquired", "failed"],
@@ -114,8 +122,16 @@ export const itemSchema = {
       type: "string",
       description: "Only for a dead item. `POST` to this path tries it again.",
     },
+    failure: {
+      type: "object",
+      description: "Only in a list: why the item, or its last attempt, has failed.",
+      required: ["code", "message"],
+      properties: { code: { type: "string" }, message: { type: "string" } },
+    },
     request: {
-      description: "Only for a dead item that is read by its ticket: the request message as JSON.",
+      description:
+        "The request message as JSON. A list has it for open and dead items, and a lookup for a " +
+        "dead one.",
     },
     requestProtobuf: {
       type: "string",

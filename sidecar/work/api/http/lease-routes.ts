@@ -1,6 +1,10 @@
-/** The routes that settle one lease or many. `settlements.ts` explains what they share. */
+/**
+ * The routes that settle one lease or many, and those of checkpoints. `settlements.ts` explains
+ * what the settlements share.
+ */
 import type { FastifyInstance, FastifyReply } from "fastify";
 import {
+  emptyResponse,
   responseObject,
   jsonResponse,
   payloadContent,
@@ -11,6 +15,7 @@ import { payloadFromBody } from "../../../http/bodies/payload.ts";
 import { sendProblem } from "../../../http/problems/problem.ts";
 import type { Result } from "../../../refusals/refusal.ts";
 import { closedObject } from "../../../http/bodies/schemas.ts";
+import { maxCheckpointBytes } from "../../core/limits.ts";
 import type { SettlementResult } from "../../service/work-service.ts";
 import {
   bodyWithSettle,
@@ -22,6 +27,7 @@ import {
   settlementSchemas,
   type Settler,
 } from "./settlements.ts";
+import type { WorkContext } from "./work-context.ts";
 
 const tag = { tags: ["Work, provider side"] } as const;
 
@@ -69,7 +75,7 @@ const summaries = [
   ["reject", "Gives an item up, because the work can never succeed. Its state is then `dead`."],
   [
     "release",
-    "Gives an item back, so that another worker gets it. This does not count as an attempt.",
+    "Gives an item back, for another worker or for a later time. This does not count as an attempt.",
   ],
   ["heartbeat", "Renews the lease. You can also say how far the work is."],
 ] as const;
@@ -92,6 +98,67 @@ export function leaseRoutes(app: FastifyInstance, settler: Settler): void {
         sendSettled(reply, await settler.settle(params.lease, name, body)),
     });
   }
+}
+
+const bytesType = "application/octet-stream";
+const checkpointContent = { [bytesType]: { schema: { description: "The checkpoint." } } } as const;
+
+/** Register them among the routes whose bodies are any bytes. */
+export function checkpointRoutes(app: FastifyInstance, { node }: WorkContext): void {
+  const url = "/v1/leases/:lease/checkpoint";
+  app.route<{ Params: { lease: string }; Body: Uint8Array | undefined }>({
+    method: "PUT",
+    url,
+    bodyLimit: maxCheckpointBytes,
+    schema: {
+      ...tag,
+      operationId: "saveCheckpoint",
+      summary: "Replaces the item's checkpoint with the body, which has 1 byte to 64 KiB.",
+      description:
+        "It responds once the queue has stored it, and every later delivery has it. Wait for " +
+        "that before you save again or settle. The call also counts as a heartbeat, and a new " +
+        "checkpoint restarts `lease.maxRuntime`. `QUEUE_FULL` means that the queue lacks the " +
+        "memory: release the item with `sleep`, for the time in `Retry-After`.",
+      params: leaseParams,
+      body: { content: checkpointContent },
+      response: {
+        200: responses[200],
+        ...problemResponses("UNKNOWN_LEASE", "STALE_LEASE", "PAYLOAD_TOO_LARGE", "QUEUE_FULL"),
+      },
+    },
+    handler: async ({ params: { lease }, body = [] }, reply) => {
+      // If the heartbeat is refused, so is the save. A view would retain the socket's buffer.
+      const [, saved] = await Promise.all([
+        node.work.settle(lease, { kind: "heartbeat" }),
+        node.work.settle(lease, { kind: "save", checkpoint: Uint8Array.from(body) }),
+      ]);
+      return sendSettled(reply, saved);
+    },
+  });
+  app.route<{ Params: { lease: string } }>({
+    method: "GET",
+    url,
+    schema: {
+      ...tag,
+      operationId: "getCheckpoint",
+      summary: "Returns the item's checkpoint.",
+      description:
+        "Call it if a delivery has the header `Spillway-Checkpoint-Bytes`. A pull in JSON has " +
+        "the checkpoint itself.",
+      params: leaseParams,
+      response: {
+        200: { description: "The last one that was saved.", content: checkpointContent },
+        204: emptyResponse("The item has none."),
+        ...problemResponses("UNKNOWN_LEASE", "STALE_LEASE"),
+      },
+    },
+    handler: async ({ params }, reply) => {
+      const found = node.work.checkpointOf(params.lease);
+      if (!found.ok) return sendProblem(reply, found.refusal);
+      if (found.value === undefined) return reply.code(204).send();
+      return reply.type(bytesType).send(found.value);
+    },
+  });
 }
 
 /** Settles many leases. Register it among the routes whose bodies have the list `settle`. */

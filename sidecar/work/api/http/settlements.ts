@@ -28,6 +28,7 @@ import type {
 } from "../../service/work-service.ts";
 import { applicationErrorSchema, itemStateSchema } from "./item-schemas.ts";
 import type { PresenceRegistry } from "./presence-registry.ts";
+import { parseSleep, unknownKind } from "./releases.ts";
 import { contractOf, type WorkContext } from "./work-context.ts";
 
 /** Leases are opaque to clients. */
@@ -58,7 +59,21 @@ export const settlementSchemas = {
     error: applicationErrorSchema,
   }),
   reject: closedObject({ error: applicationErrorSchema }),
-  release: closedObject({ reason: { type: "string", maxLength: 4_096 } }),
+  release: closedObject({
+    reason: { type: "string", maxLength: 4_096 },
+    sleep: {
+      type: "string",
+      maxLength: 64,
+      description:
+        "The item comes back after this time, such as 1h, at most 168h. It keeps its ordering key.",
+    },
+    unknownKind: {
+      type: "boolean",
+      description:
+        "The program has no code for the item's `kind`. The item comes back after a backoff, and " +
+        "`spillway status` names the kind after a minute.",
+    },
+  }),
   heartbeat: closedObject({
     progress: {
       type: "string",
@@ -84,6 +99,8 @@ export interface SettlementBody {
     readonly stack?: string;
   };
   readonly reason?: string;
+  readonly sleep?: string;
+  readonly unknownKind?: boolean;
   readonly progress?: string;
 }
 
@@ -235,8 +252,8 @@ function parseSettlement(
   body: SettlementBody,
   at: string,
 ): Result<Settlement> {
-  const { retryable = true, reason = "the application released it", progress } = body;
-  if (kind === "release") return { ok: true, value: { kind, reason } };
+  const { retryable = true, progress } = body;
+  if (kind === "release") return parseRelease(body, at);
   if (kind === "heartbeat") return { ok: true, value: { kind, progress } };
   const error = errorOf(body, kind === "fail" && retryable, at);
   if (!error.ok) return error;
@@ -247,6 +264,16 @@ function parseSettlement(
   if (!holdKeyMs.ok) return holdKeyMs;
   const durations = { delayMs: delayMs.value, holdKeyMs: holdKeyMs.value };
   return { ok: true, value: { kind, error: error.value, ...durations } };
+}
+
+function parseRelease(body: SettlementBody, at: string): Result<Settlement> {
+  const { sleep, reason = "the application released it" } = body;
+  if (sleep === undefined) {
+    return { ok: true, value: body.unknownKind ? unknownKind : { kind: "release", reason } };
+  }
+  if (!body.unknownKind) return parseSleep(sleep, `${at}sleep`);
+  const detail = "A release cannot have both sleep and unknownKind. Leave one out.";
+  return { ok: false, refusal: { code: "INVALID_ARGUMENT", detail, fieldPath: `${at}sleep` } };
 }
 
 /** The limit of an error's details as JSON, in characters. */

@@ -45,6 +45,10 @@ export type PushResponse =
       readonly retryAfter: string | undefined;
       /** `Spillway-Hold-Key` as it was sent. */
       readonly holdKey?: string | undefined;
+      /** `Spillway-Sleep` as it was sent. */
+      readonly sleep?: string | undefined;
+      /** It has `Spillway-Unknown-Kind: true`. */
+      readonly isUnknownKind?: true | undefined;
       readonly body: Uint8Array;
     }
   /** No connection was made: the application cannot have seen the request. */
@@ -144,7 +148,10 @@ async function readResponse(
     if (body === undefined) return { kind: "tooLarge", status };
     const { "content-type": contentType = "", "retry-after": retryAfter } = response.headers;
     const holdKey = response.headers["spillway-hold-key"]?.toString();
-    return { kind: "answered", status, contentType, retryAfter, holdKey, body };
+    const sleep = response.headers["spillway-sleep"]?.toString();
+    const isUnknownKind = response.headers["spillway-unknown-kind"] === "true" || undefined;
+    const headers = { contentType, retryAfter, holdKey, sleep, isUnknownKind };
+    return { kind: "answered", status, ...headers, body };
   } catch (error) {
     return { kind: "lost", reason: errorMessage(error) };
   }

@@ -1,5 +1,6 @@
 /**
  * Maps the application's response to a pushed item to a settlement.
+ * - The header `Spillway-Sleep` or `Spillway-Unknown-Kind` gives the item back, with any status.
  * - 2xx completes the item.
  * - 408, 425, 429, 5xx and a lost connection fail the attempt, which is retried. With the header
  *   `Spillway-Hold-Key`, it also holds the item's fairness key.
@@ -13,6 +14,7 @@ import { formatExactJson, parseExactJson } from "../../../contract/exact-json.ts
 import { jsonMediaType, mediaTypeOf } from "../../../http/bodies/media-type.ts";
 import { payloadFromBytes, redactedDetail } from "../../../http/bodies/payload.ts";
 import type { ApplicationErrorInfo, Settlement } from "../../service/work-service.ts";
+import { parseSleep, unknownKind } from "../http/releases.ts";
 import type { PushResponse } from "./push-exchange.ts";
 
 /** The limits of an application's error. A longer code or message is truncated. */
@@ -64,7 +66,10 @@ type HttpResponse = Extract<PushResponse, { readonly kind: "answered" }>;
 
 /** Whether a router would respond like this to an unknown path. */
 export function isMissingRoute(response: PushResponse): response is HttpResponse {
-  return response.kind === "answered" && (response.status === 404 || response.status === 405);
+  if (response.kind !== "answered" || (response.status !== 404 && response.status !== 405)) {
+    return false;
+  }
+  return (response.sleep ?? response.isUnknownKind) === undefined;
 }
 
 function settlementOfStatus(
@@ -72,7 +77,14 @@ function settlementOfStatus(
   codec: PayloadCodec,
   nowEpochMs: number,
 ): Settlement {
-  const { status } = response;
+  const { status, sleep, isUnknownKind } = response;
+  if (isUnknownKind) return unknownKind;
+  if (sleep !== undefined) {
+    // The work is not finished, so a wrong value must not complete the item.
+    const parsed = parseSleep(sleep, "Spillway-Sleep");
+    if (parsed.ok) return parsed.value;
+    return { kind: "reject", error: errorOf(parsed.refusal.code, parsed.refusal.detail, false) };
+  }
   if (status >= 200 && status < 300) return settlementOfResult(response, codec);
   if (!retryableStatuses.has(status) && status < 500) {
     return { kind: "reject", error: errorOfBody(response, false) };

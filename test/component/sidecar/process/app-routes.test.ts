@@ -34,6 +34,8 @@ const routes = [
   ["POST", "/v1/leases/l1/reject", "/v1/leases/:lease/reject"],
   ["POST", "/v1/leases/l1/release", "/v1/leases/:lease/release"],
   ["POST", "/v1/leases/l1/heartbeat", "/v1/leases/:lease/heartbeat"],
+  ["PUT", "/v1/leases/l1/checkpoint", "/v1/leases/:lease/checkpoint"],
+  ["GET", "/v1/leases/l1/checkpoint", "/v1/leases/:lease/checkpoint"],
   ["PUT", "/v1/tiers/web/sessions/s1", "/v1/tiers/:tier/sessions/:id"],
   ["GET", "/v1/tiers/web/sessions/s1", "/v1/tiers/:tier/sessions/:id"],
   ["POST", "/v1/tiers/web/sessions/s1/touch", "/v1/tiers/:tier/sessions/:id/touch"],

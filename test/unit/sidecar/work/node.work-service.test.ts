@@ -115,3 +115,21 @@ test("an acknowledged outcome is no longer replayed to its submitter", async () 
   expect(replayed("mailer")).toEqual([unhandled]);
   expect(replayed()).toEqual([handled, unhandled]);
 });
+
+test("a running lease has the checkpoint of its delivery, and then the one that it has saved", async () => {
+  const cluster = new NodeCluster();
+  const echo = [{ name: "echo" }];
+  const started = await cluster.start("node", { demands: echo, capabilities: echo });
+  const work = workOf(started);
+  await cluster.add(started, "echo");
+  let saved: Uint8Array | undefined;
+  for (const checkpoint of [Uint8Array.of(1), Uint8Array.of(2)]) {
+    const { lease } = await cluster.pull(started, "echo");
+    expect(work.checkpointOf(lease)).toEqual({ ok: true, value: saved });
+    await cluster.after(work.settle(lease, { kind: "save", checkpoint }), 1_000);
+    saved = checkpoint;
+    expect(work.checkpointOf(lease)).toEqual({ ok: true, value: saved });
+    await cluster.after(work.settle(lease, { kind: "release", reason: "" }), 1_000);
+    expect(work.checkpointOf(lease)).toMatchObject({ refusal: { code: "STALE_LEASE" } });
+  }
+});

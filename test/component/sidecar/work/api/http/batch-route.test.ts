@@ -37,7 +37,7 @@ async function rig(queue: object = {}) {
   onTestFinished(() => server.close(0));
   const run = (): Promise<void> => pods.cluster.time.elapse(100);
   const queued = async () => {
-    const page = await primary.items("echo", { state: "ready", limit: 1_000 });
+    const page = await primary.items("echo", { filter: { state: "ready" }, limit: 1_000 });
     return page.ok ? page.value.items : [];
   };
   return {

@@ -497,3 +497,34 @@ test("an item with error details nested thousands deep is readable, with them as
   const answer = await fixture.app.inject({ url: "/v1/items/t1" });
   expect(answer.json()).toMatchObject({ outcome: { error: { code: "BAD", details } } });
 });
+
+describe("kinds and restarts", () => {
+  test("an add sets the kind, the attempts and what happens to an existing item", async () => {
+    const fixture = await apiFixture();
+    const headers = {
+      "spillway-kind": "resize",
+      "spillway-max-attempts": "3",
+      "spillway-if-exists": "keep",
+    };
+    const refused = (await add(fixture, { headers })).json();
+    expect(refused).toMatchObject({ status: 400, fieldPath: "headers.Spillway-If-Exists" });
+    await add(fixture, { headers: { ...headers, "spillway-unique-key": "a" } });
+    const options = { kind: "resize", maxAttempts: 3, uniqueKey: "a" };
+    const payload = { items: [{ request: {}, options: { ...options, ifExists: "keep" } }] };
+    await fixture.app.inject({ method: "POST", url: `${items}/batch`, payload });
+    for (const ticket of ["t1", "t2"]) {
+      expect(fixture.node.optionsOf(ticket)).toMatchObject({ ...options, keepExisting: true });
+    }
+    expect((await fixture.app.inject("/v1/items/t1")).json()).toMatchObject({ kind: "resize" });
+  });
+
+  test("a redrive can start the item again", async () => {
+    const fixture = await apiFixture();
+    await add(fixture);
+    await rejectOnce(fixture);
+    const payload = { restart: true };
+    await fixture.app.inject({ method: "POST", url: "/v1/items/t1/redrive", payload });
+    const pulled = await fixture.node.pull("resizer", { max: 1, waitMs: 0 });
+    expect(pulled).toMatchObject({ value: [{ generation: 1 }] });
+  });
+});

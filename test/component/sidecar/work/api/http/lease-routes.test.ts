@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { ReleaseCause } from "../../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { LeaseTokenWriter } from "../../../../../../sidecar/work/core/ticket.ts";
 import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
 import { rigTickets } from "../../../../../support/demand-rig.ts";
@@ -175,4 +176,53 @@ describe("fail, reject, release, heartbeat", () => {
     const answer = await verb(fixture, await leased(fixture), "fail", payload);
     expect(answer.json()).toMatchObject({ code: "PAYLOAD_TOO_LARGE", bound: 128 * 1024 });
   });
+});
+
+describe("a checkpoint", () => {
+  const checkpoint = Buffer.from([0, 255, 10]);
+  const save = ({ app }: ApiFixture, lease: string, payload: Buffer) =>
+    app.inject({ method: "PUT", url: `/v1/leases/${lease}/checkpoint`, payload });
+  const pull = ({ app }: ApiFixture, accept: string) => {
+    const url = "/v1/capabilities/resizer/pull";
+    return app.inject({ method: "POST", url, headers: { accept }, payload: {} });
+  };
+
+  test("renews the lease, and reaches later pulls in JSON and in protobuf", async () => {
+    const fixture = await apiFixture();
+    const lease = await leased(fixture);
+    expect((await fixture.app.inject(`/v1/leases/${lease}/checkpoint`)).statusCode).toBe(204);
+    expect((await save(fixture, lease, checkpoint)).json()).toMatchObject({ state: "leased" });
+    expect(fixture.node.settled.map((it) => it.verb.kind)).toEqual(["heartbeat", "save"]);
+    await verb(fixture, lease, "release");
+    const [item] = (await pull(fixture, "application/json")).json().items;
+    expect(item.checkpoint).toBe(checkpoint.toString("base64"));
+    await verb(fixture, item.lease, "release");
+    const { headers } = await pull(fixture, "application/x-protobuf");
+    expect(headers["spillway-checkpoint-bytes"]).toBe("3");
+    const url = `/v1/leases/${String(headers["spillway-lease"])}/checkpoint`;
+    expect((await fixture.app.inject(url)).rawPayload).toEqual(checkpoint);
+  });
+
+  test("may have 64 KiB, and no more", async () => {
+    const fixture = await apiFixture();
+    const lease = await leased(fixture);
+    expect((await save(fixture, lease, Buffer.alloc(65_536))).statusCode).toBe(200);
+    const refused = (await save(fixture, lease, Buffer.alloc(65_537))).json();
+    expect(refused).toMatchObject({ code: "PAYLOAD_TOO_LARGE", bound: 65_536 });
+  });
+});
+
+test("a release lets the item sleep for up to a week, or says that its kind is unknown", async () => {
+  const fixture = await apiFixture();
+  const lease = await leased(fixture);
+  for (const body of [{ sleep: "169h" }, { sleep: "1s", unknownKind: true }]) {
+    const refused = (await verb(fixture, lease, "release", body)).json();
+    expect(refused).toMatchObject({ status: 400, fieldPath: "sleep" });
+  }
+  await verb(fixture, lease, "release", { sleep: "1h" });
+  await verb(fixture, await leased(fixture), "release", { unknownKind: true });
+  expect(fixture.node.settled.map((it) => it.verb)).toMatchObject([
+    { kind: "release", delayMs: 3_600_000, cause: ReleaseCause.SLEEP },
+    { kind: "release", cause: ReleaseCause.UNKNOWN_KIND },
+  ]);
 });

@@ -1,6 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { ReleaseCause } from "../../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { apiMetrics } from "../../../../../../sidecar/http/metrics.ts";
 import {
   createPushBudgets,
@@ -495,4 +496,20 @@ describe("closing push delivery", () => {
     await delivery.close(5_000);
     await delivery.close(5_000);
   });
+});
+
+test.each([
+  [200, { "spillway-sleep": "1h" }, { delayMs: 3_600_000, cause: ReleaseCause.SLEEP }],
+  [404, { "spillway-unknown-kind": "true" }, { cause: ReleaseCause.UNKNOWN_KIND }],
+  [200, { "spillway-sleep": "soon" }, { kind: "reject" }],
+])("a push names the kind, and %i with %j gives no result", async (status, headers, settlement) => {
+  const kinds: unknown[] = [];
+  const { port } = await application((request, response) => {
+    kinds.push(request.headers["spillway-kind"]);
+    response.writeHead(status, headers).end();
+  });
+  const { node } = deliverTo(port);
+  await node.add("pictures", new Uint8Array(), { kind: "resize" });
+  expect(await eventually(() => node.settled[0]?.verb)).toMatchObject(settlement);
+  expect(kinds[0]).toBe("resize");
 });
