@@ -12,6 +12,10 @@ export interface Reads {
   readonly overview: { query: Record<string, never>; response: Overview };
   readonly demand: { query: { readonly name: string }; response: DemandDetail };
   readonly items: { query: ItemFilter & { readonly cursor?: string }; response: ItemList };
+  /** It looks at every item of the Demand, so the page reads it only before a change. */
+  readonly counts: { query: BulkFilter; response: MatchCounts };
+  /** It responds when the change has ended, or after a second. */
+  readonly progress: { query: { readonly id: string }; response: ChangeResult };
   /** Says whether the text of the search box is a ticket. It asks no pod. */
   readonly search: { query: { readonly text: string }; response: { readonly isTicket: boolean } };
   readonly item: { query: { readonly ticket: string }; response: ItemDetail };
@@ -28,14 +32,19 @@ export interface Changes {
     /** At most 100. */
     readonly tickets: readonly string[];
   };
-  readonly "redrive-code": {
-    readonly demand: string;
-    readonly code: string;
-    /** The count that the person has agreed to. No more items are touched. */
-    readonly limit: number;
+  /** Cancels an item, and then its batches that have not ended. It counts all their items too. */
+  readonly "cancel-parent": { readonly ticket: string };
+  /** A redrive with the state `delayed` runs the items that wait for a retry. */
+  readonly "change-matching": BulkFilter & {
+    readonly action: ItemAction;
+    /**
+     * The count that the person has agreed to. No more items are touched. A cancel without it, and
+     * with only a batch in its filter, also seals that batch.
+     */
+    readonly limit?: number;
   };
-  /** Runs all items that wait for a retry, or all with this code. */
-  readonly "run-retries": { readonly demand: string; readonly code?: string };
+  /** Its count is 0 if the Demand was already in this state, and otherwise 1. */
+  readonly "set-paused": { readonly demand: string; readonly isPaused: boolean };
   /** Without `fairnessKey`, it ends all holds. The items without a key share the empty one. */
   readonly "lift-holds": { readonly demand: string; readonly fairnessKey?: string };
   /** Without `handle`, it ends all sessions that match. */
@@ -49,6 +58,15 @@ export type ItemAction = "cancel" | "redrive" | "restart" | "discard";
 export interface ChangeResult {
   readonly changed: number;
   /** Sentences that say why others were not changed. */
+  readonly problems: readonly string[];
+  /** The change goes on, and `changed` is its count so far. The route `progress` takes this id. */
+  readonly runningId?: string;
+}
+
+export interface MatchCounts {
+  /** A state without items may be absent. */
+  readonly counts: Readonly<Partial<Record<ItemState, number>>>;
+  /** Sentences that name the pods whose items are missing. */
   readonly problems: readonly string[];
 }
 
@@ -133,8 +151,41 @@ export interface DemandDetail extends Coverage {
   readonly replication?: ReplicationRow;
   readonly queues: readonly QueueRow[];
   readonly workers: readonly WorkerRow[];
-  /** The command that pauses it, or resumes it. For a folder, a sentence about the manifest. */
-  readonly pauseHint: { readonly text: string; readonly command?: string };
+  /** By name. It is empty if no item has had a kind. */
+  readonly kinds: readonly KindRow[];
+  readonly stalledBatches: readonly StalledBatchRow[];
+  readonly pauses: readonly PauseRow[];
+  /** The command that lifts the manifest's pause. For a folder, a sentence about the manifest. */
+  readonly resumeHint: { readonly text: string; readonly command?: string };
+}
+
+/** In a filter and a row, it stands for the items without a kind. No kind has parentheses. */
+export type NoKind = "(none)";
+
+export interface KindRow {
+  /** A kind, or `NoKind`. */
+  readonly name: string;
+  /** It sums up the kinds beyond the first 100, so no filter selects it. */
+  readonly isRest: boolean;
+  /** Workers give its items back, because they have no code for it. */
+  readonly isUnknown: boolean;
+  /** Null if it is counted in the rest. */
+  readonly counts: Readonly<Record<ItemState, number>> | null;
+}
+
+export interface StalledBatchRow {
+  /** It contains a ticket, so it is absent if the person may not see items. */
+  readonly id?: string;
+  /** 0 means that its next page finds no room. */
+  readonly open: number;
+  readonly idleSeconds: number;
+}
+
+export interface PauseRow {
+  readonly by: "manifest" | "call";
+  readonly sinceAtMs: number | null;
+  /** Each pod has a queue of its own, and these are not paused, as after a restart. */
+  readonly exceptPods: readonly string[];
 }
 
 export interface HistoryPoint {
@@ -217,17 +268,22 @@ export interface WorkerRow {
 
 export type ItemState = "ready" | "delayed" | "leased" | "done" | "dead" | "cancelled" | "expired";
 
-export interface ItemFilter {
-  readonly demand?: string;
+/** The fields by which a queue counts and changes items. */
+export interface BulkFilter {
+  readonly demand: string;
   readonly state?: ItemState;
+  /** A kind, or `NoKind`. */
   readonly kind?: string;
   /** The id of a batch. */
   readonly batch?: string;
   readonly fairnessKey?: string;
+  readonly code?: string;
+}
+
+export interface ItemFilter extends Partial<BulkFilter> {
   readonly olderThanMs?: number;
   /** Any key of an item. */
   readonly key?: string;
-  readonly code?: string;
   /** A worker that has run one of the item's attempts. */
   readonly worker?: string;
   /** A key, a kind, the name of a Demand, the end of a ticket, or a part of an error. */
@@ -242,7 +298,9 @@ export interface ItemList extends Coverage {
   /** The items in each state, of the chosen Demand or of all. Absent with any other filter. */
   readonly counts?: Readonly<Record<ItemState, number | null>>;
   /** The names that the filters offer. */
-  readonly choices: Readonly<Record<"demand" | "worker", readonly string[]>>;
+  readonly choices: Readonly<Record<"demand" | "kind" | "worker", readonly string[]>>;
+  /** Only if the filter has a Demand and a batch. */
+  readonly batch?: BatchView;
 }
 
 export interface ItemRow {
@@ -285,6 +343,36 @@ export interface ItemDetail extends Coverage {
   readonly item?: ItemRow & { readonly attempts: readonly Attempt[] };
   /** Says which right the person lacks to see more than the reasons. */
   readonly withheld?: string;
+  /** Absent if it has no checkpoint. Results and the cursor are in `Payloads`. */
+  readonly checkpoint?: CheckpointView;
+}
+
+export interface CheckpointView {
+  readonly sizeBytes: number;
+  /** In the order of their first save. Absent if the clients have not written the checkpoint. */
+  readonly steps?: readonly StepView[];
+  readonly hasCursor: boolean;
+  /** Why it could not be read, as a sentence. */
+  readonly problem?: string;
+}
+
+export type StepView = { readonly name: string } & (
+  | { readonly type: "step" }
+  | { readonly type: "sleep"; readonly untilAtMs: number }
+  /** It is awaited until its parent has saved the final counts. */
+  | ({ readonly type: "batch"; readonly isAwaited: boolean } & BatchView)
+);
+
+export interface BatchView {
+  readonly demand: string;
+  /** `LEVEL.TICKET.GENERATION.NAME`, with the ticket of its parent. */
+  readonly id: string;
+  /** `adding`: further pages may follow. `unknown`: `problem` says why. */
+  readonly state: "adding" | "running" | "ended" | "cancelled" | "unknown";
+  readonly counts?: Readonly<
+    Record<"added" | "open" | "done" | "dead" | "cancelled" | "expired", number>
+  >;
+  readonly problem?: string;
 }
 
 /** One of the last 10 attempts, the oldest first. */
@@ -304,6 +392,9 @@ export interface Attempt {
 export interface Payloads {
   readonly request?: string;
   readonly result?: string;
+  readonly cursor?: string;
+  /** The steps that have a result. */
+  readonly steps?: readonly { readonly name: string; readonly result: string }[];
 }
 
 export interface TierList extends Coverage {

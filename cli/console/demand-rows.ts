@@ -1,12 +1,21 @@
 /** Builds the rows of Demands, queues and workers from the sidecars' reports. No I/O. */
 import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import {
+  itemStates,
   type ObservedSidecar,
   type ReportedActivity,
   withNames,
   withQueue,
 } from "../inspect/index.ts";
-import type { DemandNumbers, DemandRow, QueueRow, WorkerRow } from "./api.ts";
+import type {
+  DemandNumbers,
+  DemandRow,
+  KindRow,
+  NoKind,
+  PauseRow,
+  QueueRow,
+  WorkerRow,
+} from "./api.ts";
 import { mergeRecent, sumOf } from "./merge-activity.ts";
 import type { SourceDemand } from "./source.ts";
 
@@ -53,7 +62,7 @@ export function demandRow(demand: SourceDemand, queues: readonly PodQueue[]): De
   };
   return {
     name: demand.name,
-    isPaused: demand.isPaused,
+    isPaused: pauseRows(demand, queues).length > 0,
     isPartial:
       demand.numbers === "live" &&
       demand.replication === undefined &&
@@ -78,6 +87,53 @@ export function queueRows(demand: SourceDemand, queues: readonly PodQueue[]): Qu
     })),
     ...podsWithoutReport(demand, queues).map((pod) => ({ pod, ...unknown })),
   ].sort((left, right) => left.pod.localeCompare(right.pod, "en", { numeric: true }));
+}
+
+export const noKind: NoKind = "(none)";
+
+/** A queue counts this many kinds by name, and all further ones under the name of the rest. */
+const kindLimits = { counted: 100, rest: "other" } as const;
+
+/** The kinds of all queues by name, then the rest, and then the items without a kind. */
+export function kindRows(queues: readonly PodQueue[]): KindRow[] {
+  const own = withQueue(queues);
+  const counted = own.flatMap(({ kinds = [] }) => kinds);
+  const unknown = new Set(own.flatMap(({ unknownKinds = [] }) => unknownKinds));
+  if (counted.length === 0 && unknown.size === 0) return [];
+  const hasRest = own.some(({ kinds = [] }) => kinds.length >= kindLimits.counted);
+  const byName = Map.groupBy(counted, ({ name }) => name);
+  const names = [...new Set([...byName.keys(), ...unknown])].filter((name) => name !== "");
+  const rows = names.sort().map((name): KindRow => {
+    const kinds = byName.get(name);
+    const isRest = hasRest && name === kindLimits.rest;
+    return { name, isRest, isUnknown: unknown.has(name), counts: kinds ? sumCounts(kinds) : null };
+  });
+  const without = sumCounts(own);
+  const withKind = sumCounts(counted);
+  for (const state of itemStates) without[state] = Math.max(0, without[state] - withKind[state]);
+  const none = { name: noKind, isRest: false, isUnknown: unknown.has(""), counts: without };
+  const hasNone = none.isUnknown || Object.values(without).some((count) => count > 0);
+  return [...rows.sort((a, b) => Number(a.isRest) - Number(b.isRest)), ...(hasNone ? [none] : [])];
+}
+
+function sumCounts(parts: readonly { readonly counts?: DemandReport["counts"] | undefined }[]) {
+  const sum = { ready: 0, delayed: 0, leased: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+  for (const { counts } of parts)
+    for (const state of itemStates) sum[state] += counts?.[state] ?? 0;
+  return sum;
+}
+
+export function pauseRows({ isPaused }: SourceDemand, queues: readonly PodQueue[]): PauseRow[] {
+  const own = withQueue(queues);
+  const rows = (["manifest", "call"] as const).flatMap((by) => {
+    const sinceOf = ({ pauses }: PodQueue) => pauses?.find((it) => it.by === by)?.since;
+    const times = own.flatMap((it) => sinceOf(it) ?? []).map((since) => Date.parse(since));
+    const exceptPods = own.filter((it) => sinceOf(it) === undefined).map(({ pod }) => pod);
+    return times.length === 0 ? [] : { by, sinceAtMs: Math.min(...times), exceptPods };
+  });
+  // Without the report of a queue, only the resource says that it is paused.
+  const isDeclared = isPaused && rows.length === 0;
+  return isDeclared ? [{ by: "manifest", sinceAtMs: null, exceptPods: [] }] : rows;
 }
 
 /** A queue counts the attempts of this many workers at most. */

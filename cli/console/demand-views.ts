@@ -1,17 +1,27 @@
-/** The pages Overview, Demand and Workers. Only the messages of errors need a token. */
+/** The pages Overview, Demand and Workers. Only errors' messages and batches' ids need a token. */
 import { CodedError } from "../../runtime/pure/coded-error.ts";
 import {
   fetchActivity,
+  fetchDemands,
   type Fetched,
   fetchErrorMessages,
   type Problem,
   withNames,
+  withQueue,
 } from "../inspect/index.ts";
-import type { Coverage, DemandDetail, Overview, WorkerList } from "./api.ts";
-import { demandRow, queueRows, queuesByDemand, workerRows } from "./demand-rows.ts";
+import type { Coverage, DemandDetail, Overview, StalledBatchRow, WorkerList } from "./api.ts";
+import {
+  demandRow,
+  kindRows,
+  pauseRows,
+  type PodQueue,
+  queueRows,
+  queuesByDemand,
+  workerRows,
+} from "./demand-rows.ts";
 import { mergeFailures, mergeHistory } from "./merge-activity.ts";
 import { findQueues, type Queues, queryQueues, unknownDemand } from "./query-queues.ts";
-import type { ConsoleSource, SourceDemand, SourceStatus } from "./source.ts";
+import type { ConsoleSource, SourceStatus } from "./source.ts";
 
 export async function readOverview(source: ConsoleSource): Promise<Overview> {
   const status = await source.status();
@@ -59,7 +69,10 @@ export async function readDemand(source: ConsoleSource, name: string): Promise<D
     },
     queues: queueRows(demand, queues),
     workers: workerRows(status.sidecars, activity).filter((row) => row.demand === name),
-    pauseHint: pauseHint(source.target, demand),
+    kinds: kindRows(queues),
+    stalledBatches: await readStalled(found, queues),
+    pauses: pauseRows(demand, queues),
+    resumeHint: resumeHint(source.target, name),
   };
 }
 
@@ -97,22 +110,33 @@ async function readMessages(
   return new Map(responses.flatMap(({ messages }) => Object.entries(messages)));
 }
 
+/** A report that was read without a token has empty ids, so its pod is asked again. */
+async function readStalled(found: Queues, queues: readonly PodQueue[]): Promise<StalledBatchRow[]> {
+  const lists = withQueue(queues).map(async ({ pod, name, stalledBatches = [] }) => {
+    const endpoint = found.endpoints.find((it) => it.name === pod);
+    if (endpoint === undefined || stalledBatches.every(({ id }) => id !== ""))
+      return stalledBatches;
+    const whole = await fetchDemands({
+      request: (call) => endpoint.request({ ...call, needsToken: true }),
+    }).catch(unlessForbidden);
+    const report = "entries" in whole ? whole.entries.find((it) => it.name === name) : undefined;
+    return report?.stalledBatches ?? stalledBatches;
+  });
+  return (await Promise.all(lists)).flat().map((it) => ({ ...it, id: it.id || undefined }));
+}
+
 function unlessForbidden(error: unknown): Fetched<never> {
   if (!(error instanceof CodedError) || error.code !== "FORBIDDEN") throw error;
   return { ok: false, reason: error.message };
 }
 
-function pauseHint(
-  target: ConsoleSource["target"],
-  { name, isPaused }: SourceDemand,
-): DemandDetail["pauseHint"] {
-  const goal = isPaused ? "To resume it" : "To pause it";
-  const change = `set spec.paused to ${!isPaused} in its manifest`;
-  if (target.kind !== "cluster") return { text: `${goal}, ${change}.` };
+function resumeHint(target: ConsoleSource["target"], name: string): DemandDetail["resumeHint"] {
+  const change = "set spec.paused to false in its manifest";
+  if (target.kind !== "cluster") return { text: `To resume it, ${change}.` };
   const context = target.context === undefined ? "" : ` --context ${shellWord(target.context)}`;
-  const patch = JSON.stringify({ spec: { paused: !isPaused } });
+  const patch = JSON.stringify({ spec: { paused: false } });
   return {
-    text: `${goal}, run this command. If Argo CD or Flux manages it, ${change} instead.`,
+    text: `To resume it, run this command. If Argo CD or Flux manages it, ${change} instead.`,
     command: `kubectl${context} -n ${target.name} patch demand ${name} --type merge -p '${patch}'`,
   };
 }

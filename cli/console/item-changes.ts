@@ -1,7 +1,16 @@
-/** The changes of items and holds. `spillway redrive` uses them for a single ticket. */
-import { bulkItems, changeItems, liftHolds, sentence } from "../inspect/index.ts";
-import type { ChangeResult, Changes, Coverage } from "./api.ts";
-import { demandOfTicket } from "./item-views.ts";
+/** The changes of items, pauses and holds. The commands use them for a single ticket. */
+import {
+  bulkItems,
+  changeItems,
+  InspectError,
+  liftHolds,
+  sentence,
+  setPaused,
+} from "../inspect/index.ts";
+import type { BulkFilter, ChangeResult, Changes, MatchCounts } from "./api.ts";
+import { failureOf } from "./failure.ts";
+import { demandOfTicket, queueFilterOf, readItem } from "./item-views.ts";
+import type { OnProgress } from "./long-changes.ts";
 import { findQueues, queryQueues } from "./query-queues.ts";
 import type { ConsoleSource } from "./source.ts";
 
@@ -37,49 +46,96 @@ export async function changeTickets(
   return { changed: changed.size, problems };
 }
 
-export async function redriveCode(
+/** The checkpoint that names the batches ends with the item, so it is read first. */
+export async function cancelParent(
   source: ConsoleSource,
-  request: Changes["redrive-code"],
+  ticket: string,
+  onProgress: OnProgress,
 ): Promise<ChangeResult> {
-  const { endpoints, silent } = await findQueues(source, request.demand);
-  const { demand, code, limit } = request;
-  const bulk = { demand, action: "redrive", filter: { code }, limit } as const;
-  const { items, isFull, skipped, problems } = await bulkItems(endpoints, bulk);
+  const { checkpoint, withheld } = await readItem(source, ticket);
+  const unread = withheld ?? checkpoint?.problem;
+  if (unread !== undefined) return { changed: 0, problems: [`Nothing was cancelled. ${unread}`] };
+  // A parent whose batch was cancelled before it would go on to its next step.
+  const parent = await changeTickets(source, { action: "cancel", tickets: [ticket] });
+  if (parent.changed === 0) {
+    return { changed: 0, problems: [...parent.problems, "Its batches were not cancelled."] };
+  }
+  let { changed } = parent;
+  const problems: string[] = [];
+  for (const step of checkpoint?.steps ?? []) {
+    if (step.type !== "batch" || !step.isAwaited) continue;
+    const [{ demand, id: batch }, before] = [step, changed];
+    const count = (items: number): void => onProgress((changed = before + items));
+    count(0);
+    const left = await changeMatching(source, { action: "cancel", demand, batch }, count).then(
+      (result) => result.problems,
+      (error: unknown) => [failureOf(error).message],
+    );
+    problems.push(...left.map((it) => `The batch ${batch} of ${demand} may go on. ${it}`));
+  }
+  return { changed, problems };
+}
+
+export async function countMatching(
+  source: ConsoleSource,
+  { demand, ...filter }: BulkFilter,
+): Promise<MatchCounts> {
+  const { endpoints, unreached } = await queuesToChange(source, demand);
+  const request = { demand, action: "count", filter: queueFilterOf(filter) } as const;
+  const { counts, problems } = await bulkItems(endpoints, request);
+  return { counts, problems: unreached("Items were not counted at", problems) };
+}
+
+export async function changeMatching(
+  source: ConsoleSource,
+  { demand, action, limit, ...fields }: Changes["change-matching"],
+  onProgress: OnProgress,
+): Promise<ChangeResult> {
+  const { endpoints, unreached } = await queuesToChange(source, demand);
+  const restart = action === "restart";
+  // Only a count that the person has seen confirms an empty filter.
+  const scope = { demand, filter: queueFilterOf(fields), limit, all: limit !== undefined };
+  const request = { ...scope, action: restart ? "redrive" : action, restart } as const;
+  const { items, isFull, skipped, problems } = await bulkItems(endpoints, request, onProgress);
   return {
     changed: items,
     problems: [
-      ...(isFull ? ["Others are still dead with this error, because the queue is full."] : []),
+      ...(isFull ? ["Others are still dead, because the queue is full."] : []),
       ...(skipped ? [`Skipped, because their unique keys have newer requests: ${skipped}.`] : []),
-      ...unreached("Items", silent, problems),
+      ...unreached("Items may be left, or changed but not counted, at", problems),
     ],
   };
 }
 
-/** It has no limit, because the number of retries always changes. Each runs only once. */
-export async function runRetries(
+export async function setDemandPaused(
   source: ConsoleSource,
-  { demand, code }: Changes["run-retries"],
+  request: Changes["set-paused"],
 ): Promise<ChangeResult> {
-  const { endpoints, silent } = await findQueues(source, demand);
-  const filter = { state: "delayed", code } as const;
-  const { items, problems } = await bulkItems(endpoints, { demand, action: "redrive", filter });
-  return { changed: items, problems: unreached("Items", silent, problems) };
+  const { endpoints, unreached } = await queuesToChange(source, request.demand);
+  const { hasChanged, problems } = await setPaused(endpoints, request);
+  const lead = request.isPaused ? "It may still run at" : "It may still be paused at";
+  return { changed: Number(hasChanged), problems: unreached(lead, problems) };
 }
 
 export async function liftDemandHolds(
   source: ConsoleSource,
   request: Changes["lift-holds"],
 ): Promise<ChangeResult> {
-  const { endpoints, silent } = await findQueues(source, request.demand);
+  const { endpoints, unreached } = await queuesToChange(source, request.demand);
   const { lifted, problems } = await liftHolds(endpoints, request);
-  return { changed: lifted, problems: unreached("Holds", silent, problems) };
+  return { changed: lifted, problems: unreached("Holds may be left at", problems) };
 }
 
-function unreached(
-  what: string,
-  silent: Coverage["silent"],
-  problems: readonly string[],
-): string[] {
-  const texts = [...silent.map(({ pod, reason }) => `${pod}: ${reason}`), ...problems];
-  return texts.map((text) => `${what} may be left at ${sentence(text)}`);
+/** `unreached` makes a sentence of each silent pod and each problem, which begins with a pod. */
+async function queuesToChange(source: ConsoleSource, demand: string) {
+  const { endpoints, silent, status } = await findQueues(source, demand);
+  const texts = silent.map(({ pod, reason }) => `${pod}: ${reason}`);
+  if (endpoints.length === 0 && texts.length > 0) {
+    throw new InspectError("NOTHING_ANSWERS", `no queue responds; ${texts[0]}`, "Try again later.");
+  }
+  // Any pod of a replicated queue responds for all of it.
+  const isShared = status.demands.some((it) => it.name === demand && it.replication !== undefined);
+  const unreached = (lead: string, problems: readonly string[]): string[] =>
+    [...(isShared ? [] : texts), ...problems].map((text) => `${lead} ${sentence(text)}`);
+  return { endpoints, unreached };
 }

@@ -2,14 +2,19 @@
 import { TicketSchema } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import { readMessage } from "../../runtime/pure/read-message.ts";
 import {
+  type ExplainedProgress,
   explainItem,
   fetchItems,
   fetchPayloads,
   InspectError,
+  lookAtBatch,
+  parseCheckpoint,
   withNames,
   withQueue,
 } from "../inspect/index.ts";
 import type {
+  BatchView,
+  CheckpointView,
   Coverage,
   ItemDetail,
   ItemFilter,
@@ -17,8 +22,9 @@ import type {
   ItemRow,
   ItemState,
   Payloads,
+  StepView,
 } from "./api.ts";
-import { podNamer, queuesByDemand } from "./demand-rows.ts";
+import { noKind, podNamer, queuesByDemand } from "./demand-rows.ts";
 import { sumOf } from "./merge-activity.ts";
 import { type ListPosition, mergeItems } from "./merge-items.ts";
 import { payloadText } from "./payload-text.ts";
@@ -33,6 +39,11 @@ export interface ItemPage extends Coverage {
 /** The most that a sidecar returns in one call. */
 export const maxPageItems = 1_000;
 
+/** A queue selects the items without a kind by the empty string, which an address cannot hold. */
+export function queueFilterOf<T extends Pick<ItemFilter, "kind">>(filter: T): T {
+  return filter.kind === noKind ? { ...filter, kind: "" } : filter;
+}
+
 /** One page of the items of all pods. */
 export async function readItems(
   queues: Queues,
@@ -43,7 +54,7 @@ export async function readItems(
   const { sidecars } = queues.status;
   const worker = sidecars.find(({ name }) => name === filter.worker)?.nodeId ?? filter.worker;
   const { responses, ...coverage } = await queryQueues(queues, async (endpoint) => {
-    const query = { ...filter, worker };
+    const query = { ...queueFilterOf(filter), worker };
     // From the top, a pod first returns what was already listed.
     const fromTop = () =>
       fetchItems(endpoint, { ...query, limit: Math.min(maxPageItems, limit + from.listed.size) });
@@ -71,16 +82,30 @@ export function listControls(
   { demand, state: _state, ...others }: ItemFilter,
 ): Pick<ItemList, "counts" | "choices"> {
   const workers = sidecars.filter(({ report }) => report.ok && report.capabilities.length > 0);
-  const choices = { demand: demands.map((it) => it.name), worker: workers.map((it) => it.name) };
-  if (Object.values(others).some((it) => it !== undefined)) return { choices };
   const queues = queuesByDemand(sidecars);
   const known = demands
     .filter(({ name, numbers }) => name === (demand ?? name) && numbers === "live")
     .flatMap(({ name }) => withQueue(queues.get(name) ?? []));
+  const kinds = new Set(known.flatMap(({ kinds = [] }) => kinds.map(({ name }) => name)));
+  const choices = {
+    demand: demands.map((it) => it.name),
+    kind: kinds.size === 0 ? [] : [...[...kinds].sort(), noKind],
+    worker: workers.map((it) => it.name),
+  };
+  if (Object.values(others).some((it) => it !== undefined)) return { choices };
   const count = (state: ItemState) => sumOf(known, ({ counts }) => counts[state]);
   const open = { ready: count("ready"), delayed: count("delayed"), leased: count("leased") };
   const ended = { done: count("done"), cancelled: count("cancelled"), expired: count("expired") };
   return { choices, counts: { ...open, ...ended, dead: count("dead") } };
+}
+
+/** The batch of a list, if its filter names one. */
+export async function readBatchView(
+  { endpoints }: Queues,
+  { demand, batch: id }: ItemFilter,
+): Promise<BatchView | undefined> {
+  if (demand === undefined || id === undefined) return undefined;
+  return { demand, id, ...(await lookAtBatch(async () => endpoints, { demand, id })) };
 }
 
 /** The Demand that a ticket names, or undefined if the text is not a ticket. */
@@ -101,13 +126,19 @@ function queuesOfTicket(source: ConsoleSource, ticket: string): Promise<Queues> 
   throw new InspectError("ARGUMENT_INVALID", "this is not a ticket", remedy);
 }
 
-async function explain({ endpoints, silent: [silent], status }: Queues, ticket: string) {
+async function explain(source: ConsoleSource, queues: Queues, ticket: string) {
+  const {
+    endpoints,
+    silent: [silent],
+    status,
+  } = queues;
   const maybeThere = (pod: string, reason: string): InspectError => {
     const text = `the item may be at ${pod}, which does not answer: ${reason}`;
     return new InspectError("NOTHING_ANSWERS", text, "Try again later.");
   };
   if (silent && endpoints.length === 0) throw maybeThere(silent.pod, silent.reason);
-  const { found, code, text } = await explainItem(endpoints, ticket, status.sidecars);
+  const endpointsOf = async (demand: string) => (await findQueues(source, demand)).endpoints;
+  const { found, code, text } = await explainItem(endpoints, ticket, status.sidecars, endpointsOf);
   if (found !== undefined) return found;
   if (silent && code !== "OUTCOME_DROPPED") throw maybeThere(silent.pod, silent.reason);
   const mayReturn = code === "QUEUE_AWAY" || code === "NOT_CONFIGURED";
@@ -117,22 +148,45 @@ async function explain({ endpoints, silent: [silent], status }: Queues, ticket: 
 
 export async function readItem(source: ConsoleSource, ticket: string): Promise<ItemDetail> {
   const queues = await queuesOfTicket(source, ticket);
-  const { item, ...found } = await explain(queues, ticket);
+  const { item, checkpoint, ...found } = await explain(source, queues, ticket);
   const coverage = { readAtMs: Date.now(), silent: queues.status.silent };
   // The item's page gets the request only after a click.
   const shown = item && { ...item, pod: found.pod, preview: undefined };
-  return { ...coverage, ticket, ...found, item: shown };
+  return {
+    ...coverage,
+    ticket,
+    ...found,
+    item: shown,
+    checkpoint: checkpoint && viewOf(checkpoint),
+  };
+}
+
+/** It leaves out the results and the cursor, which are shown like the request. */
+function viewOf({ sizeBytes, steps, cursor, problem }: ExplainedProgress): CheckpointView {
+  const shown = steps?.map(
+    (step): StepView => (step.type === "step" ? { type: "step", name: step.name } : step),
+  );
+  return { sizeBytes, steps: shown, hasCursor: cursor !== undefined, problem };
 }
 
 export async function readPayloads(source: ConsoleSource, ticket: string): Promise<Payloads> {
   const queues = await queuesOfTicket(source, ticket);
-  const { pod } = await explain(queues, ticket);
+  const { pod } = await explain(source, queues, ticket);
   const endpoint = queues.endpoints.find(({ name }) => name === pod);
   const fetched = endpoint && (await fetchPayloads(endpoint, ticket));
   if (fetched?.ok !== true) {
     const text = `the sidecar of ${pod} does not answer: ${fetched?.reason ?? "it is not running"}`;
     throw new InspectError("NOTHING_ANSWERS", text, "Try again.");
   }
-  const { request, result } = fetched.value;
-  return { request: request && payloadText(request), result: result && payloadText(result) };
+  const { request, result, checkpoint = "" } = fetched.value;
+  const { steps, cursor } = parseCheckpoint(Buffer.from(checkpoint, "base64"));
+  const indented = (text: string) => payloadText({ encoding: "json", text, isTruncated: false });
+  return {
+    request: request && payloadText(request),
+    result: result && payloadText(result),
+    cursor: cursor && indented(cursor),
+    steps: steps?.flatMap((it) =>
+      it.type === "step" && it.result ? { name: it.name, result: indented(it.result) } : [],
+    ),
+  };
 }

@@ -67,6 +67,7 @@ export interface SourceDemand extends DemandStatus {
   readonly numbers: "live" | "stored" | "unknown";
   /** The names of the pods that should have its queue, the silent ones too. */
   readonly pods: readonly string[];
+  /** Its manifest pauses it. */
   readonly isPaused: boolean;
   /** The full names of its messages. Empty if unknown. */
   readonly request: string;
@@ -327,7 +328,7 @@ function sourceDemands(
   return workStatus(remembered, "").demands.map((last) => {
     const { name } = last;
     const {
-      paused = false,
+      pauses = [],
       request = "",
       response = "",
     } = [...reported, ...queues].find((it) => it.name === name) ?? {};
@@ -335,7 +336,7 @@ function sourceDemands(
       ...(summed.find((it) => it.name === name) ?? last),
       numbers: live.has(name) ? "live" : "unknown",
       pods: all.filter(({ tracked }) => hasQueue(tracked, name, survey)).map(nameOf),
-      isPaused: paused,
+      isPaused: pauses.some(({ by }) => by === "manifest"),
       request,
       response,
     };

@@ -6,8 +6,23 @@ import type { HostEnvironment } from "../host-environment.ts";
 import { InspectError, itemStates } from "../inspect/index.ts";
 import type { Target } from "../target.ts";
 import { readDemand, readOverview, readWorkers } from "./demand-views.ts";
-import { changeTickets, liftDemandHolds, redriveCode, runRetries } from "./item-changes.ts";
-import { demandOfTicket, listControls, readItem, readItems, readPayloads } from "./item-views.ts";
+import {
+  cancelParent,
+  changeMatching,
+  changeTickets,
+  countMatching,
+  liftDemandHolds,
+  setDemandPaused,
+} from "./item-changes.ts";
+import {
+  demandOfTicket,
+  listControls,
+  readBatchView,
+  readItem,
+  readItems,
+  readPayloads,
+} from "./item-views.ts";
+import { LongChanges } from "./long-changes.ts";
 import { type ListPosition, listStart } from "./merge-items.ts";
 import { findQueues } from "./query-queues.ts";
 import { type ConsoleServer, type Route, type Routes, startServer } from "./server.ts";
@@ -36,6 +51,15 @@ const itemsQuery = z.object({
   search: optional(text),
   cursor: optional(text),
 });
+/** An unknown or empty field is refused, because ignoring it would select more items. */
+const bulkFilter = z.strictObject({
+  demand: text,
+  state: z.enum(itemStates).optional(),
+  kind: text.optional(),
+  batch: text.optional(),
+  fairnessKey: text.optional(),
+  code: text.optional(),
+});
 
 /** @throws If the target cannot be read at the start. Later, the page shows that and recovers. */
 export async function startConsole(
@@ -48,7 +72,11 @@ export async function startConsole(
     await source.close();
     throw error;
   });
-  const routes = { reads: readRoutes(source, isReadOnly), changes: changeRoutes(source) };
+  const long = new LongChanges();
+  const routes = {
+    reads: readRoutes(source, long, isReadOnly),
+    changes: changeRoutes(source, long),
+  };
   const server = await startServer(routes, isReadOnly);
   return { url: server.url, close: () => server.close().then(() => source.close()) };
 }
@@ -57,12 +85,18 @@ function route<In, Out>(schema: z.ZodType<In>, act: (input: In) => Promise<Out>)
   return async (input) => act(schema.parse(input));
 }
 
-function readRoutes(source: ConsoleSource, isReadOnly: boolean): Routes["reads"] {
+function readRoutes(
+  source: ConsoleSource,
+  long: LongChanges,
+  isReadOnly: boolean,
+): Routes["reads"] {
   return {
     target: async () => ({ ...source.target, isReadOnly }),
     overview: () => readOverview(source),
     demand: route(z.object({ name: text }), ({ name }) => readDemand(source, name)),
     items: itemsRoute(source),
+    counts: route(bulkFilter, (filter) => countMatching(source, filter)),
+    progress: route(z.object({ id: text }), ({ id }) => long.progress(id)),
     search: route(z.object({ text: z.string() }), async (query) => ({
       isTicket: demandOfTicket(query.text) !== undefined,
     })),
@@ -74,7 +108,7 @@ function readRoutes(source: ConsoleSource, isReadOnly: boolean): Routes["reads"]
   };
 }
 
-function changeRoutes(source: ConsoleSource): Routes["changes"] {
+function changeRoutes(source: ConsoleSource, long: LongChanges): Routes["changes"] {
   const action = z.enum(["cancel", "redrive", "restart", "discard"]);
   const handle = text.refine((it) => it !== "all", "Leave it out to end all").optional();
   return {
@@ -82,11 +116,15 @@ function changeRoutes(source: ConsoleSource): Routes["changes"] {
       z.object({ action, tickets: z.array(text.max(256)).min(1).max(pageItems) }),
       (change) => changeTickets(source, change),
     ),
-    "redrive-code": route(z.object({ demand: text, code: text, limit: z.int().min(1) }), (change) =>
-      redriveCode(source, change),
+    "cancel-parent": route(ticket, (change) =>
+      long.start((onProgress) => cancelParent(source, change.ticket, onProgress)),
     ),
-    "run-retries": route(z.object({ demand: text, code: text.optional() }), (change) =>
-      runRetries(source, change),
+    "change-matching": route(
+      bulkFilter.extend({ action, limit: z.int().min(1).optional() }),
+      (change) => long.start((onProgress) => changeMatching(source, change, onProgress)),
+    ),
+    "set-paused": route(z.object({ demand: text, isPaused: z.boolean() }), (change) =>
+      setDemandPaused(source, change),
     ),
     "lift-holds": route(z.object({ demand: text, fairnessKey: z.string().optional() }), (change) =>
       liftDemandHolds(source, change),
@@ -110,7 +148,8 @@ function itemsRoute(source: ConsoleSource): Routes["reads"]["items"] {
     }
     const queues = await findQueues(source, filter.demand);
     const { next, ...listed } = await readItems(queues, filter, from, pageItems);
-    const page = { ...listed, ...listControls(queues.status, filter) };
+    const batch = await readBatchView(queues, filter);
+    const page = { ...listed, ...listControls(queues.status, filter), batch };
     if (next === undefined) return page;
     const name = randomUUID();
     positions.set(name, next);

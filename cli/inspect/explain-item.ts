@@ -1,6 +1,14 @@
 /** `spillway explain`: asks the sidecar with the item's queue why the item is not moving. */
 import { z } from "zod";
 import { CodedError } from "../../runtime/pure/coded-error.ts";
+import { parseBatchId } from "../../sidecar/work/core/batch-id.ts";
+import {
+  describeWaits,
+  type EndpointsOf,
+  type ExplainedProgress,
+  formatProgress,
+  readProgress,
+} from "./explain-steps.ts";
 import { seeStatus, InspectError } from "./inspect-error.ts";
 import { sentence } from "./problem.ts";
 import {
@@ -33,6 +41,7 @@ interface FoundItem {
   readonly pod: string;
   readonly reasons: readonly { readonly code: string; readonly text: string }[];
   readonly item?: ReportedItemDetail;
+  readonly checkpoint?: ExplainedProgress | undefined;
   /** Why `item` is absent, as a sentence. */
   readonly withheld?: string;
 }
@@ -63,12 +72,14 @@ const maxQueried = 20;
  * Queries the sidecar that issued the ticket first, and then the others, because every pod of the
  * Demand can find the item.
  * @param pods All pods that the explanation may name.
+ * @param endpointsOf It is asked for the Demands of the item's batches.
  * @throws {InspectError} `NOTHING_ANSWERS`, `ARGUMENT_INVALID`, `INPUT_REFUSED`.
  */
 export async function explainItem(
   endpoints: readonly SidecarEndpoint[],
   ticket: string,
   pods: Pods = endpoints,
+  endpointsOf: EndpointsOf = async () => endpoints,
 ): Promise<ExplainResult> {
   if (!/^[A-Za-z0-9_-]{1,256}$/.test(ticket)) {
     const text = `"${ticket.slice(0, maxQuotedTicket)}" is not a ticket`;
@@ -88,17 +99,30 @@ export async function explainItem(
   const call = { method: "GET", path: pathOf(ticket), timeoutMs, needsToken: true } as const;
   const whole = details.item && (await owner?.request(call));
   const explained = explanation.safeParse(whole?.ok === true && whole.body).data ?? redacted;
+  const sizeBytes = details.item?.checkpointBytes;
+  const checkpoint =
+    owner && sizeBytes ? await readProgress(owner, { ticket, sizeBytes }, endpointsOf) : undefined;
   const found: FoundItem = {
     state: explained.state,
     pod: owner?.name ?? withNames(node, pods),
     reasons: explained.reasons.map(({ code, message }) => ({
       code,
-      text: withNames(message, pods),
+      text:
+        withNames(message, pods) +
+        (code === "SLEEPING" ? describeWaits(checkpoint, Date.now()) : ""),
     })),
     ...details,
+    checkpoint,
   };
   const { pod, item, withheld } = found;
-  const body = { ...explained, pod, attempts: item?.attempts, ...inputOf(item), withheld };
+  const body = {
+    ...explained,
+    pod,
+    attempts: item?.attempts,
+    ...inputOf(item),
+    checkpoint,
+    withheld,
+  };
   return { found, body, text: formatFound(ticket, found), good: true };
 }
 
@@ -128,14 +152,18 @@ async function fetchDetails(
 
 function inputOf(item: ReportedItemDetail | undefined): Record<string, string | undefined> {
   const { idempotencyKey, orderingKey, fairnessKey, uniqueKey, preview: request } = item ?? {};
-  return { idempotencyKey, orderingKey, fairnessKey, uniqueKey, request };
+  const { kind, batch } = item ?? {};
+  const parent = batch && parseBatchId(batch)?.parentTicket;
+  return { kind, batch, parent, idempotencyKey, orderingKey, fairnessKey, uniqueKey, request };
 }
 
-function formatFound(ticket: string, { state, pod, reasons, item, withheld }: FoundItem): string {
+function formatFound(ticket: string, found: FoundItem): string {
+  const { state, pod, reasons, item, checkpoint, withheld } = found;
   const attempts = item?.attempts.flatMap(formatAttempt) ?? [];
   const lines = [
     `${ticket} is ${state}, in the queue of ${pod}`,
     ...reasons.map(({ text }) => `  ${text}`),
+    ...(checkpoint === undefined ? [] : formatProgress(checkpoint)),
     ...(attempts.length === 0 ? [] : ["attempts", ...attempts]),
     ...Object.entries(inputOf(item)).flatMap(([name, text]) => (text ? `${name}  ${text}` : [])),
     ...(withheld === undefined ? [] : [withheld]),

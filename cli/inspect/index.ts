@@ -8,6 +8,7 @@
 export { type EndResult, endSessions } from "./end-sessions.ts";
 export { type ExplainResult, explainItem } from "./explain-item.ts";
 export { type ExplainedSession, explainSession } from "./explain-session.ts";
+export { type ExplainedProgress, lookAtBatch } from "./explain-steps.ts";
 export { InspectError, type InspectErrorCode } from "./inspect-error.ts";
 export { listSessions, type SessionsResult, type SessionsRequest } from "./list-sessions.ts";
 export { fetchIndexes, searchSessions } from "./search-sessions.ts";
@@ -67,7 +68,7 @@ export {
   type SendRequest,
 } from "./send-item.ts";
 export { withQueue } from "./replication-status.ts";
-export { fetchReport, type SidecarReport } from "./sidecar-report.ts";
+export { fetchDemands, fetchReport, type SidecarReport } from "./sidecar-report.ts";
 export { fetchVersion, type SidecarVersion } from "./sidecar-version.ts";
 export { parseCheckpoint, type SavedProgress, type SavedStep } from "./steps.ts";
 export { type StatusSections, formatSection, formatStatus, oneLine } from "./status-text.ts";

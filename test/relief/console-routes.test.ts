@@ -153,12 +153,12 @@ test("an action reports how many items it changed, and why it skipped the others
   await expect(client.read("item", { ticket: tickets[0] ?? "" })).rejects.toThrow(/^404 /);
 });
 
-test("a redrive by code handles over 1,000 items, but no more than the confirmed count", async () => {
-  const change = { demand, code: error.code, limit: dead.length - 3 };
-  expect(await client.change("redrive-code", change)).toEqual({
-    changed: change.limit,
-    problems: [expect.stringMatching(/agreed to: 3\./)],
-  });
+test("a change by filter counts all pods, and touches no more than the confirmed count", async () => {
+  const filter = { demand, code: error.code };
+  expect((await client.read("counts", filter)).counts.dead).toBe(dead.length);
+  const limit = dead.length - 3;
+  const result = await client.change("change-matching", { ...filter, action: "redrive", limit });
+  expect(result).toEqual({ changed: limit, problems: [] });
   expect(await listAll({ state: "dead" })).toHaveLength(3);
 });
 

@@ -52,9 +52,12 @@ export class ConsoleClient {
     return this.#json({ path: `/api/${name}?${String(search)}` });
   }
 
-  /** @throws {Error} With the status and the body, unless the status is 200. */
-  change<Name extends keyof Changes>(name: Name, body: Changes[Name]): Promise<ChangeResult> {
-    return this.#json({ path: `/api/${name}`, method: "POST", body: JSON.stringify(body) });
+  /** It follows a long change to its end, and throws like `read`. */
+  async change<Name extends keyof Changes>(name: Name, body: Changes[Name]): Promise<ChangeResult> {
+    const call = { path: `/api/${name}`, method: "POST", body: JSON.stringify(body) };
+    let result = await this.#json<ChangeResult>(call);
+    while (result.runningId) result = await this.read("progress", { id: result.runningId });
+    return result;
   }
 
   async #json<T>(call: ConsoleCall): Promise<T> {

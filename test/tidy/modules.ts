@@ -353,6 +353,8 @@ export const modules: readonly Module[] = [
       "sidecar/contract/encode-schedules.ts",
       // To show the results of steps with all their digits.
       "sidecar/contract/exact-json.ts",
+      // To find the parent of a batch.
+      "sidecar/work/core/batch-id.ts",
       // To find queues on disks that no sidecar reads.
       "sidecar/work/log/write-ahead-log.ts",
       // What `spillway/relief` exports.

@@ -1,7 +1,7 @@
 /** Every change asks first and names its count. Afterwards it reports how many it has made. */
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { ChangeResult, Changes, FailureGroup, ItemAction, ItemRow } from "../api.ts";
+import type { ChangeResult, Changes } from "../api.ts";
 import { change, type Result } from "./client.ts";
 import { countOf, formatNumber } from "./format.ts";
 
@@ -12,92 +12,50 @@ export interface Action {
   readonly verb: string;
   /** It cannot be undone. */
   readonly isFinal: boolean;
-  readonly run: () => Promise<Result<ChangeResult>>;
+  readonly run: (onProgress: (changed: number) => void) => Promise<Result<ChangeResult>>;
   readonly report: (changed: number) => string;
   /** Called when it has ended, also if it has failed. */
   readonly onEnd: () => void;
 }
 
-/** Undefined if the console is read-only. */
-const Ask = createContext<((action: Action) => void) | undefined>(undefined);
-
-const itemWording = {
-  redrive: {
-    question: (items: string) => `Try ${items} again?`,
-    consequence: "Each keeps its ticket, and gets all its attempts again.",
-    past: "Queued again:",
-  },
-  run: {
-    question: (items: string) => `Run ${items} now?`,
-    consequence: "Each stops waiting, and keeps the attempts that it has left.",
-    past: "No longer delayed:",
-  },
-  cancel: {
-    question: (items: string) => `Cancel ${items}?`,
-    consequence: "A worker that runs one is told to stop. This cannot be undone.",
-    past: "Cancelled:",
-  },
-  discard: {
-    question: (items: string) => `Discard ${items}?`,
-    consequence: "Requests and outcomes are deleted. This cannot be undone.",
-    past: "Discarded:",
-  },
-} as const;
-
-/** The texts of an action on `count` items. @param which Such as " with the code X". */
-export function describeItemAction(action: keyof typeof itemWording, count: number, which = "") {
-  const { question, consequence, past } = itemWording[action];
-  const items = countOf(count, "item");
-  const isFinal = action === "cancel" || action === "discard";
-  return {
-    question: question(items + which),
-    consequence,
-    verb: question(items).slice(0, -1),
-    isFinal,
-    report: (changed: number) => `${past} ${formatNumber(changed)} of ${items}.`,
-  };
+export interface Report {
+  readonly text: string;
+  readonly problems: readonly string[];
 }
+
+/** Opens the dialog of an action, or shows a report. Undefined if the console is read-only. */
+const Show = createContext<((shown: Action | Report) => void) | undefined>(undefined);
 
 /** A button that asks before it runs its action. A read-only console disables it. */
 export function ActionButton(props: {
-  readonly action: Action;
+  /** A function counts the items first. It returns a report if there is nothing to ask. */
+  readonly action: Action | (() => Promise<Action | Report>);
   readonly label?: string;
   readonly children: ComponentChildren;
 }) {
-  const ask = useContext(Ask);
-  return (
-    <button
-      type="button"
-      aria-label={props.label}
-      disabled={ask === undefined}
-      title={ask === undefined ? "The console was started with --read-only." : undefined}
-      onClick={() => ask?.(props.action)}
-    >
-      {props.children}
-    </button>
-  );
-}
-
-/** A button that runs the items of a Demand that wait for a retry, or those with one code. */
-export function RunRetries(
-  props: Changes["run-retries"] & Pick<FailureGroup, "title" | "count"> & Pick<Action, "onEnd">,
-) {
-  const { demand, code, title = code, count, onEnd } = props;
-  const action = {
-    ...describeItemAction(
-      "run",
-      count,
-      code === undefined ? ` of ${demand}` : ` with the error “${title}”`,
-    ),
-    consequence: "They stop waiting for their retry, and so do those that have just failed.",
-    report: (changed: number) => `${itemWording.run.past} ${countOf(changed, "item")}.`,
-    run: () => change("run-retries", { demand, code }),
-    onEnd,
+  const show = useContext(Show);
+  const [isCounting, setCounting] = useState(false);
+  const button = useRef<HTMLButtonElement>(null);
+  const ask = async ({ action } = props): Promise<void> => {
+    if (typeof action !== "function") return show?.(action);
+    if (isCounting) return;
+    setCounting(true);
+    const shown = await action();
+    setCounting(false);
+    // Otherwise the person has left the list that the count is of.
+    if (button.current?.isConnected === true) show?.(shown);
   };
   return (
-    <ActionButton action={action} label={`Run these now: ${title ?? demand}`}>
-      Run these now
-    </ActionButton>
+    <button
+      ref={button}
+      type="button"
+      aria-label={props.label}
+      disabled={show === undefined}
+      title={show === undefined ? "The console was started with --read-only." : undefined}
+      onClick={() => void ask()}
+    >
+      {isCounting ? "Counting…" : props.children}
+    </button>
   );
 }
 
@@ -118,36 +76,21 @@ export function LiftHolds({
   return <ActionButton action={action}>{verb}</ActionButton>;
 }
 
-/** The buttons for what can be done to these items. Each counts the items that it would change. */
-export function ItemButtons(props: {
-  readonly items: readonly Pick<ItemRow, "ticket" | "state" | "waitsForRetry">[];
-  readonly onEnd: () => void;
-}) {
-  const { items, onEnd } = props;
-  const inStates = (...states: string[]) => items.filter((it) => states.includes(it.state));
-  const button = (kind: keyof typeof itemWording, chosen: typeof items) => {
-    const tickets = chosen.map((it) => it.ticket);
-    if (tickets.length === 0) return null;
-    const action: ItemAction = kind === "run" ? "redrive" : kind;
-    const run = () => change("change-items", { action, tickets });
-    const texts = describeItemAction(kind, tickets.length);
-    return <ActionButton action={{ ...texts, run, onEnd }}>{texts.verb}</ActionButton>;
+export function SetPaused({ onEnd, ...body }: Changes["set-paused"] & Pick<Action, "onEnd">) {
+  const verb = body.isPaused ? "Pause" : "Resume";
+  const action = {
+    question: `${verb} ${body.demand}?`,
+    consequence: body.isPaused
+      ? "Workers get no further items. Running items go on, and programs can still add items."
+      : "Workers get its items again.",
+    verb: `${verb} it`,
+    isFinal: false,
+    report: (changed: number) =>
+      changed > 0 ? `${verb}d: ${body.demand}.` : "Nothing was changed.",
+    run: () => change("set-paused", body),
+    onEnd,
   };
-  // A producer's delay is cut only for one item at a time.
-  const delayed = inStates("delayed").filter((it) => it.waitsForRetry || items.length === 1);
-  return (
-    <div class="buttons">
-      {button("run", delayed)}
-      {button("redrive", inStates("dead"))}
-      {button("discard", inStates("dead"))}
-      {button("cancel", inStates("ready", "delayed", "leased"))}
-    </div>
-  );
-}
-
-interface Report {
-  readonly text: string;
-  readonly problems: readonly string[];
+  return <ActionButton action={action}>{verb}</ActionButton>;
 }
 
 /** Holds the dialog and the report for the buttons inside it. */
@@ -157,8 +100,12 @@ export function Actions(props: {
 }) {
   const [action, setAction] = useState<Action>();
   const [report, setReport] = useState<Report>();
+  const [changed, setChanged] = useState<number>();
+  const show = (shown: Action | Report): void =>
+    "question" in shown ? setAction(shown) : setReport(shown);
   const run = async (confirmed: Action): Promise<void> => {
-    const result = await confirmed.run();
+    const result = await confirmed.run(setChanged);
+    setChanged(undefined);
     setAction(undefined);
     if (result.ok) {
       setReport({ text: confirmed.report(result.value.changed), problems: result.value.problems });
@@ -170,18 +117,25 @@ export function Actions(props: {
     confirmed.onEnd();
   };
   return (
-    <Ask.Provider value={props.isReadOnly ? undefined : setAction}>
+    <Show.Provider value={props.isReadOnly ? undefined : show}>
       {props.children}
       {report !== undefined && <Toast report={report} onClose={() => setReport(undefined)} />}
       {action !== undefined && (
-        <Dialog action={action} onConfirm={run} onClose={() => setAction(undefined)} />
+        <Dialog
+          action={action}
+          changed={changed}
+          onConfirm={run}
+          onClose={() => setAction(undefined)}
+        />
       )}
-    </Ask.Provider>
+    </Show.Provider>
   );
 }
 
 function Dialog(props: {
   readonly action: Action;
+  /** The count so far, if the change is a long one. */
+  readonly changed: number | undefined;
   readonly onConfirm: (action: Action) => Promise<void>;
   readonly onClose: () => void;
 }) {
@@ -195,9 +149,19 @@ function Dialog(props: {
     void props.onConfirm(props.action);
   };
   return (
-    <dialog ref={dialog} aria-labelledby="question" onClose={props.onClose}>
+    <dialog
+      ref={dialog}
+      aria-labelledby="question"
+      onCancel={(event) => isRunning && event.preventDefault()}
+      onClose={props.onClose}
+    >
       <h2 id="question">{question}</h2>
       <p>{consequence}</p>
+      {isRunning && props.changed !== undefined && (
+        <p aria-live="polite">
+          {formatNumber(props.changed)} so far. It goes on if you close this page.
+        </p>
+      )}
       <div class="buttons">
         <button type="button" disabled={isRunning} onClick={() => dialog.current?.close()}>
           Go back

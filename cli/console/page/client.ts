@@ -35,11 +35,23 @@ export function read<Name extends keyof Reads>(
   return request(`/api/${name}${queryString(query)}`);
 }
 
-export function change<Name extends keyof Changes>(
+/** Follows a long change to its end. @param onProgress gets the count so far. */
+export async function change<Name extends keyof Changes>(
   name: Name,
   body: Changes[Name],
+  onProgress?: (changed: number) => void,
 ): Promise<Result<ChangeResult>> {
-  return request(`/api/${name}`, JSON.stringify(body));
+  let result = await request<ChangeResult>(`/api/${name}`, JSON.stringify(body));
+  while (result.ok && result.value.runningId !== undefined) {
+    const { changed, runningId } = result.value;
+    onProgress?.(changed);
+    result = await read("progress", { id: runningId });
+    if (!result.ok) {
+      const problem = `It had not ended, so more may have been changed. ${result.failure.message}`;
+      return { ok: true, value: { changed, problems: [problem] } };
+    }
+  }
+  return result;
 }
 
 async function request<T>(path: string, body?: string): Promise<Result<T>> {

@@ -1,7 +1,8 @@
-import type { DemandRow, ItemState } from "../api.ts";
+import type { DemandDetail, DemandRow, ItemState, KindRow } from "../api.ts";
 import { Link, paths } from "./address.tsx";
 import { formatDuration, formatNumber, formatRate } from "./format.ts";
-import type { Column } from "./table.tsx";
+import { Section } from "./layout.tsx";
+import { type Column, Table } from "./table.tsx";
 import { None, stateWords, Value } from "./values.tsx";
 
 /** A count of items that leads to their list. */
@@ -59,3 +60,50 @@ export const demandNumbers: readonly (Column<DemandRow> & { readonly title: stri
   },
   { title: "Workers", cell: (row) => <Workers {...row} /> },
 ];
+
+const kindStates = ["ready", "delayed", "leased", "dead", "done", "cancelled", "expired"] as const;
+
+export function Kinds({ kinds, demand: { name: demand, isPartial } }: DemandDetail) {
+  if (kinds.length === 0) return null;
+  const countCell = (state: ItemState, { name: kind, isRest, counts }: KindRow) => {
+    const count = counts?.[state] ?? null;
+    const value = <Value of={count} isBad={state === "dead"} isPartial={isPartial} />;
+    if (count === null || count === 0 || isRest) return value;
+    const label = `${formatNumber(count)} ${stateWords[state].toLowerCase()} of the kind ${kind}`;
+    return (
+      <Link href={paths.items({ demand, kind, state })} aria-label={label}>
+        {value}
+      </Link>
+    );
+  };
+  const nameCell = ({ name: kind, isRest, isUnknown }: KindRow) => (
+    <>
+      {isRest ? (
+        <span class="muted">All further kinds</span>
+      ) : (
+        <Link class="name" href={paths.items({ demand, kind })}>
+          {kind}
+        </Link>
+      )}{" "}
+      {isUnknown && (
+        <span class="badge dead" title="Workers give it back, because they have no code for it.">
+          Unknown to workers
+        </span>
+      )}
+    </>
+  );
+  const columns: readonly Column<KindRow>[] = [
+    { title: "Kind", cell: nameCell },
+    ...kindStates.map((state) => ({
+      title: stateWords[state],
+      kind: "number" as const,
+      cell: (row: KindRow) => countCell(state, row),
+    })),
+  ];
+  const note = <p class="footnote">Items that have ended count while they are retained.</p>;
+  return (
+    <Section title="Kinds" aside={note}>
+      <Table label="Kinds" columns={columns} rows={kinds} keyOf={({ name }) => name} />
+    </Section>
+  );
+}

@@ -1,12 +1,19 @@
 import type { DemandDetail, FailureGroup, QueueRow } from "../api.ts";
-import { ActionButton, describeItemAction, RunRetries } from "./actions.tsx";
+import { SetPaused } from "./actions.tsx";
 import { Link, paths } from "./address.tsx";
 import { Chart, type ChartSpec } from "./charts.tsx";
-import { change, useRead } from "./client.ts";
-import { demandNumbers, OldestWait } from "./demand-numbers.tsx";
+import { useRead } from "./client.ts";
+import { demandNumbers, Kinds, OldestWait } from "./demand-numbers.tsx";
+import { RetryGroup } from "./item-actions.tsx";
 import { Empty, Facts, Page, Section } from "./layout.tsx";
 import { Problems } from "./problems.tsx";
-import { Limited, ReplicatedQueue, Schedules } from "./replicated-queue.tsx";
+import {
+  Limited,
+  Pauses,
+  ReplicatedQueue,
+  Schedules,
+  StalledBatches,
+} from "./replicated-queue.tsx";
 import { type Column, Table } from "./table.tsx";
 import { counts, durations, rates } from "./ticks.ts";
 import { Meter, Time, Value } from "./values.tsx";
@@ -72,16 +79,21 @@ const queueColumns: readonly Column<QueueRow>[] = [
 
 export function DemandPage({ name }: { readonly name: string }) {
   const reading = useRead("demand", { name }, 2_000);
+  const mayPause = reading.value?.pauses.every(({ exceptPods }) => exceptPods.length > 0);
+  const pause = mayPause === true && <SetPaused demand={name} isPaused onEnd={reading.reload} />;
   return (
-    <Page title={name} kind="Demand" reading={reading}>
+    <Page title={name} kind="Demand" reading={reading} actions={pause}>
       {(detail) => (
         <>
+          <Pauses {...detail} onChange={reading.reload} />
           <Facts
             isLarge
             of={demandNumbers.map(({ title, cell }) => [title, cell(detail.demand)])}
           />
           <Limited {...detail} onChange={reading.reload} />
           <OtherProblems {...detail} />
+          <StalledBatches {...detail} />
+          <Kinds {...detail} />
           <Schedules {...detail} />
           {detail.retries.length > 0 && (
             <Section title="Items that wait for a retry, by error">
@@ -105,7 +117,7 @@ export function DemandPage({ name }: { readonly name: string }) {
           ) : (
             <ReplicatedQueue {...detail.replication} />
           )}
-          <Settings {...detail} />
+          <Contract {...detail} />
         </>
       )}
     </Page>
@@ -128,9 +140,11 @@ function podOf({ pod }: QueueRow): string {
   return pod;
 }
 
-/** The table below says more about dead items than their sentence does. */
+/** Other parts of the page say more about these than their sentences do. */
+const shownElsewhere = ["ITEMS_DEAD", "DEMAND_PAUSED", "BATCH_STALLED"];
+
 function OtherProblems({ problems }: DemandDetail) {
-  const others = problems.filter(({ code }) => code !== "ITEMS_DEAD");
+  const others = problems.filter(({ code }) => !shownElsewhere.includes(code));
   return others.length === 0 ? null : <Problems of={others} />;
 }
 
@@ -154,11 +168,6 @@ function Failures(props: {
     );
   }
   const most = Math.max(...failures.map(({ count }) => count));
-  const retry = ({ code, title = code, count }: FailureGroup) => ({
-    ...describeItemAction("redrive", count, ` with the error “${title}”`),
-    run: () => change("redrive-code", { demand, code, limit: count }),
-    onEnd: props.onChange,
-  });
   const columns: readonly Column<FailureGroup>[] = [
     {
       title: "Error",
@@ -182,17 +191,9 @@ function Failures(props: {
     {
       title: <span class="hidden">Action</span>,
       kind: "number",
-      cell: (group) =>
-        state === "dead" ? (
-          <ActionButton
-            action={retry(group)}
-            label={`Try these again: ${group.title ?? group.code}`}
-          >
-            Try these again
-          </ActionButton>
-        ) : (
-          <RunRetries demand={demand} {...group} onEnd={props.onChange} />
-        ),
+      cell: (group) => (
+        <RetryGroup demand={demand} state={state} {...group} onEnd={props.onChange} />
+      ),
     },
   ];
   return <Table label={label} columns={columns} rows={failures} keyOf={({ code }) => code} />;
@@ -220,18 +221,11 @@ function History({ history }: DemandDetail) {
   );
 }
 
-function Settings({ request, response, pauseHint, demand }: DemandDetail) {
+function Contract({ request, response }: DemandDetail) {
+  if (request === "") return null;
   return (
-    <Section title={demand.isPaused ? "Resume" : "Pause"}>
-      <div class="card prose">
-        <p>{pauseHint.text}</p>
-        {pauseHint.command !== undefined && <pre class="command">{pauseHint.command}</pre>}
-      </div>
-      {request !== "" && (
-        <p class="footnote">
-          Contract: <code>{request === response ? request : `${request} → ${response}`}</code>
-        </p>
-      )}
-    </Section>
+    <p class="footnote">
+      Contract: <code>{request === response ? request : `${request} → ${response}`}</code>
+    </p>
   );
 }

@@ -1,12 +1,14 @@
 import { useState } from "preact/hooks";
-import type { Attempt, ItemDetail } from "../api.ts";
-import { ItemButtons, LiftHolds } from "./actions.tsx";
+import type { Attempt, ItemDetail, ItemFilter } from "../api.ts";
+import { LiftHolds } from "./actions.tsx";
 import { Link, paths } from "./address.tsx";
 import { useRead } from "./client.ts";
-import { formatClock, formatDuration, withLocalTimes } from "./format.ts";
+import { formatClock, formatDuration, parseBatchId, withLocalTimes } from "./format.ts";
+import { CancelParent, ItemButtons, statesOf } from "./item-actions.tsx";
 import { shortTicket } from "./items-page.tsx";
 import { Banner, Empty, Facts, Page, Section } from "./layout.tsx";
-import { None, State, Time } from "./values.tsx";
+import { mayBeOpen, Steps } from "./steps.tsx";
+import { State, Time } from "./values.tsx";
 
 type Item = NonNullable<ItemDetail["item"]>;
 
@@ -17,26 +19,23 @@ export function ItemPage({ ticket }: { readonly ticket: string }) {
       {(detail) => (
         <>
           <div class="card explanation">
-            <State state={detail.state} />
+            <State
+              state={detail.state}
+              isSleeping={detail.reasons.some(({ code }) => code === "SLEEPING")}
+            />
             <div>
               {detail.reasons.map(({ code, text }) => (
                 <p title={code}>{withLocalTimes(text, detail.readAtMs)}</p>
               ))}
             </div>
-            {detail.item !== undefined &&
-              detail.reasons.some(({ code }) => code === "KEY_HELD") && (
-                <LiftHolds
-                  demand={detail.item.demand}
-                  fairnessKey={detail.item.fairnessKey ?? ""}
-                  onEnd={reading.reload}
-                />
-              )}
-            <ItemButtons items={detail.item === undefined ? [] : [detail]} onEnd={reading.reload} />
+            {detail.item !== undefined && (
+              <Buttons {...detail} item={detail.item} onChange={reading.reload} />
+            )}
           </div>
           {detail.item === undefined ? (
             <Empty title="Its attempts and payloads are hidden">{detail.withheld}</Empty>
           ) : (
-            <Details item={detail.item} nowMs={detail.readAtMs} />
+            <Details {...detail} item={detail.item} onChange={reading.reload} />
           )}
           <p class="footnote">
             Ticket: <code class="command">{ticket}</code>
@@ -47,11 +46,49 @@ export function ItemPage({ ticket }: { readonly ticket: string }) {
   );
 }
 
-function Details({ item, nowMs }: { readonly item: Item; readonly nowMs: number }) {
+type DetailProps = ItemDetail & { readonly item: Item; readonly onChange: () => void };
+
+function Buttons({ item, reasons, checkpoint, onChange }: DetailProps) {
+  const { ticket, demand, state, fairnessKey = "" } = item;
+  const batches = checkpoint?.steps?.filter((it) => it.type === "batch").filter(mayBeOpen) ?? [];
+  return (
+    <div class="buttons">
+      {reasons.some(({ code }) => code === "KEY_HELD") && (
+        <LiftHolds demand={demand} fairnessKey={fairnessKey} onEnd={onChange} />
+      )}
+      <ItemButtons items={[item]} onEnd={onChange} />
+      {batches.length > 0 && statesOf.cancel.includes(state) && (
+        <CancelParent ticket={ticket} batches={batches} onEnd={onChange} />
+      )}
+    </div>
+  );
+}
+
+/** It leaves out the labels and keys that the item does not have. */
+function ItemFacts({ item, nowMs }: { readonly item: Item; readonly nowMs: number }) {
+  const { demand, kind, batch, fairnessKey } = item;
+  const { name, parent } = parseBatchId(batch ?? "") ?? {};
+  const listLink = (text: string | undefined, filter: ItemFilter) =>
+    text && <Link href={paths.items({ demand, ...filter })}>{text}</Link>;
+  const keyLink = (key: string | undefined) => listLink(key, { key });
+  const facts = [
+    ["Demand", <Link href={paths.demand(demand)}>{demand}</Link>],
+    ["Kind", listLink(kind, { kind })],
+    ["Batch", listLink(name, { batch })],
+    ["Parent", parent && <Link href={paths.item(parent)}>{shortTicket(parent)}</Link>],
+    ["Pod", item.pod],
+    ["Added", <Time atMs={item.createdAtMs} nowMs={nowMs} />],
+    ["Priority", item.priority],
+    ["Idempotency key", keyLink(item.idempotencyKey)],
+    ["Ordering key", keyLink(item.orderingKey)],
+    ["Fairness key", listLink(fairnessKey, { fairnessKey })],
+    ["Unique key", keyLink(item.uniqueKey)],
+  ] as const;
+  return <Facts of={facts.filter(([, value]) => value !== undefined)} />;
+}
+
+function Details({ item, checkpoint, readAtMs: nowMs, onChange }: DetailProps) {
   const [arePayloadsShown, setPayloadsShown] = useState(false);
-  const { demand } = item;
-  const keyLink = (key: string | undefined) =>
-    key === undefined ? <None /> : <Link href={paths.items({ demand, key })}>{key}</Link>;
   const toggle = (
     <button type="button" onClick={() => setPayloadsShown(!arePayloadsShown)}>
       {arePayloadsShown ? "Hide" : "Show"} request and result
@@ -59,24 +96,14 @@ function Details({ item, nowMs }: { readonly item: Item; readonly nowMs: number 
   );
   return (
     <>
-      <Facts
-        of={[
-          ["Demand", <Link href={paths.demand(demand)}>{demand}</Link>],
-          ["Pod", item.pod],
-          ["Added", <Time atMs={item.createdAtMs} nowMs={nowMs} />],
-          ["Priority", item.priority],
-          ["Idempotency key", keyLink(item.idempotencyKey)],
-          ["Ordering key", keyLink(item.orderingKey)],
-          ...(item.fairnessKey ? [["Fairness key", keyLink(item.fairnessKey)] as const] : []),
-          ...(item.uniqueKey ? [["Unique key", keyLink(item.uniqueKey)] as const] : []),
-        ]}
-      />
+      <ItemFacts item={item} nowMs={nowMs} />
+      {checkpoint !== undefined && <Steps of={checkpoint} nowMs={nowMs} onChange={onChange} />}
       <Section title="Attempts" aside={<p class="footnote">{attemptsNote}</p>}>
         <Timeline {...item} />
       </Section>
       <Section title="Request and result" aside={toggle}>
         {arePayloadsShown ? (
-          <Payloads key={item.state} ticket={item.ticket} />
+          <Payloads key={`${item.state} ${checkpoint?.steps?.length}`} ticket={item.ticket} />
         ) : (
           <p class="muted">They may contain personal data, so this page waits until you ask.</p>
         )}
@@ -86,7 +113,7 @@ function Details({ item, nowMs }: { readonly item: Item; readonly nowMs: number 
 }
 
 const attemptsNote =
-  "The last 10, also from before it was tried again. Not those that were released.";
+  "The last 10, also from before it was tried again. Not those that were released, or ended in a sleep.";
 
 const endWords = { running: "Running for", done: "Done after", failed: "Failed after" } as const;
 
@@ -137,7 +164,7 @@ function Payloads({ ticket }: { readonly ticket: string }) {
   const { value, failure } = useRead("payloads", { ticket });
   if (failure !== undefined) return <Banner failure={failure} />;
   if (value === undefined) return <p class="loading">Loading…</p>;
-  const block = (title: string, text: string | undefined, absent: string) => (
+  const block = (title: string, text: string | undefined, absent = "") => (
     <div class="card prose">
       <h3>{title}</h3>
       {text === undefined ? <p class="muted">{absent}</p> : <pre>{text}</pre>}
@@ -147,6 +174,8 @@ function Payloads({ ticket }: { readonly ticket: string }) {
     <div class="charts">
       {block("Request", value.request, "It was empty, or the queue has needed its memory.")}
       {block("Result", value.result, "It has no result.")}
+      {value.steps?.map(({ name, result }) => block(`Result of the step “${name}”`, result))}
+      {value.cursor !== undefined && block("Cursor", value.cursor)}
     </div>
   );
 }

@@ -1,10 +1,11 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { ItemFilter, ItemList, ItemRow, ItemState } from "../api.ts";
-import { ItemButtons } from "./actions.tsx";
+import type { ItemAction, ItemFilter, ItemList, ItemRow, ItemState } from "../api.ts";
 import { Link, navigate, paths, takeFields } from "./address.tsx";
 import { useRead } from "./client.ts";
-import { countOf } from "./format.ts";
+import { countOf, parseBatchId } from "./format.ts";
+import { ChangeMatching, isSleeping, ItemButtons, statesOf } from "./item-actions.tsx";
 import { Empty, Field, Page } from "./layout.tsx";
+import { Batch } from "./steps.tsx";
 import { type Column, Table } from "./table.tsx";
 import { None, State, stateWords, Time, Value } from "./values.tsx";
 
@@ -20,7 +21,10 @@ const states: readonly ItemState[] = [
 
 const fieldLabels = {
   demand: "Demand",
-  key: "Key",
+  kind: "Kind",
+  batch: "Batch",
+  fairnessKey: "Fairness key",
+  key: "Any key",
   code: "Error code",
   worker: "Worker",
   search: "Search",
@@ -29,9 +33,10 @@ const fieldLabels = {
 const pageSize = 100;
 
 export function ItemsPage({ query }: { readonly query: URLSearchParams }) {
-  const { demand, key, code, worker, search, cursor } = Object.fromEntries(query);
+  const given = Object.fromEntries([...query].filter(([, value]) => value !== ""));
+  const { demand, kind, batch, fairnessKey, key, code, worker, search, cursor } = given;
   const state = states.find((it) => it === query.get("state"));
-  const filter: ItemFilter = { demand, state, key, code, worker, search };
+  const filter: ItemFilter = { demand, state, kind, batch, fairnessKey, key, code, worker, search };
   const address = paths.items({ ...filter, cursor });
   // Only the first page can get new rows.
   const reading = useRead("items", { ...filter, cursor }, cursor === undefined ? 5_000 : undefined);
@@ -55,6 +60,13 @@ export function ItemsPage({ query }: { readonly query: URLSearchParams }) {
     >
       {(shown) => (
         <>
+          <BatchHead {...(latest ?? shown)} />
+          <AllMatching
+            key={`all ${address}`}
+            filter={filter}
+            list={latest ?? shown}
+            onEnd={refresh}
+          />
           {shown.items.length === 0 ? (
             <NoItems filter={filter} hasMore={shown.next !== undefined} />
           ) : (
@@ -79,7 +91,7 @@ function silentInEither(list: ItemList, latest: ItemList | undefined): ItemList[
 
 function Filters({ filter, list }: { readonly filter: ItemFilter; readonly list?: ItemList }) {
   // The menus keep their entries while the next list is loading.
-  const choices = useRef<ItemList["choices"]>({ demand: [], worker: [] });
+  const choices = useRef<ItemList["choices"]>({ demand: [], kind: [], worker: [] });
   choices.current = list?.choices ?? choices.current;
   const tab = (state: ItemState | undefined) => (
     <Link
@@ -93,7 +105,7 @@ function Filters({ filter, list }: { readonly filter: ItemFilter; readonly list?
     </Link>
   );
   // The address may name a worker that has gone.
-  const menu = (name: "demand" | "worker") => (
+  const menu = (name: "demand" | "kind" | "worker") => (
     <Field key={name} label={fieldLabels[name]}>
       <select key={filter[name]} name={name}>
         {[...new Set(["", ...choices.current[name], filter[name] ?? ""])].map((it) => (
@@ -118,11 +130,62 @@ function Filters({ filter, list }: { readonly filter: ItemFilter; readonly list?
         class="filters"
         onSubmit={(event) => navigate(paths.items({ ...takeFields(event), state: filter.state }))}
       >
-        {(["demand", "worker"] as const).map(menu)}
-        {(["search", "key", "code"] as const).map(field)}
+        {(["demand", "kind", "worker"] as const).map(menu)}
+        {(["search", "key", "fairnessKey", "batch", "code"] as const).map(field)}
         <button type="submit">Filter</button>
       </form>
     </>
+  );
+}
+
+function BatchHead({ batch }: ItemList) {
+  const parts = batch && parseBatchId(batch.id);
+  if (batch === undefined || parts === undefined) return null;
+  return (
+    <div class="card prose">
+      <Batch of={batch} name={parts.name}>
+        <Link href={paths.item(parts.parent)}>Its parent</Link>
+      </Batch>
+    </div>
+  );
+}
+
+/** The buttons for all items that match the filter, also those of other pages. */
+function AllMatching(props: {
+  readonly filter: ItemFilter;
+  readonly list: ItemList;
+  readonly onEnd: () => void;
+}) {
+  const { demand, key, worker, search, ...filter } = props.filter;
+  const { items, next, counts } = props.list;
+  if (demand === undefined || (key ?? worker ?? search) !== undefined) {
+    const hint =
+      "To change all pages at once, choose a Demand, and no worker, search or “any key”.";
+    return next === undefined ? null : <p class="footnote">{hint}</p>;
+  }
+  const mayMatch = (state: ItemState): boolean =>
+    state === (filter.state ?? state) &&
+    (items.some((it) => it.state === state) || (next !== undefined && counts?.[state] !== 0));
+  const hasSteps = items.some((it) => it.state === "dead" && it.checkpointBytes !== undefined);
+  const actions: readonly ItemAction[] = ["redrive", "restart", "discard", "cancel"];
+  const offered = actions.filter(
+    (it) => statesOf[it].some(mayMatch) && (it !== "restart" || hasSteps),
+  );
+  if (offered.length === 0) return null;
+  return (
+    <div class="toolbar">
+      <span class="muted">All that match the filter</span>
+      <div class="buttons">
+        {offered.map((action) => (
+          <ChangeMatching
+            key={action}
+            action={action}
+            filter={{ demand, ...filter }}
+            onEnd={props.onEnd}
+          />
+        ))}
+      </div>
+    </div>
   );
 }
 
@@ -198,6 +261,7 @@ function Rows(props: {
       />
     ),
   };
+  const hasKinds = items.some(({ kind }) => kind !== undefined);
   const changes = describeChanges(props.list, props.latest);
   const onEnd = (): void => {
     setTickets([]);
@@ -211,7 +275,9 @@ function Rows(props: {
           {countOf(items.length, "item")}
           {props.list.next !== undefined && " on this page"}, the newest first
         </span>
-        <ItemButtons items={selected} onEnd={onEnd} />
+        <div class="buttons">
+          <ItemButtons items={selected} onEnd={onEnd} />
+        </div>
         {changes !== undefined && (
           <button type="button" class="news" onClick={props.refresh}>
             {changes}: refresh
@@ -220,7 +286,10 @@ function Rows(props: {
       </div>
       <Table
         label="Items"
-        columns={[selection, ...itemColumns(readAtMs)]}
+        columns={[
+          selection,
+          ...itemColumns(readAtMs).filter(({ title }) => title !== "Kind" || hasKinds),
+        ]}
         rows={items}
         keyOf={({ ticket }) => ticket}
       />
@@ -243,8 +312,9 @@ function itemColumns(nowMs: number): readonly Column<ItemRow>[] {
         </Link>
       ),
     },
-    { title: "State", cell: ({ state }) => <State state={state} /> },
+    { title: "State", cell: (it) => <State state={it.state} isSleeping={isSleeping(it)} /> },
     { title: "Demand", cell: ({ demand }) => demand },
+    { title: "Kind", cell: ({ kind }) => kind ?? <None /> },
     {
       title: "Key",
       cell: ({ idempotencyKey, orderingKey, uniqueKey, fairnessKey }) => {

@@ -10,6 +10,8 @@ interface PageProps<T> {
   /** The kind of object that the title names, such as "Demand". */
   readonly kind?: ComponentChildren;
   readonly reading: Reading<T>;
+  /** The buttons beside the title. */
+  readonly actions?: ComponentChildren;
   /** It stays when the reading changes, and so keeps the focus. */
   readonly controls?: ComponentChildren;
   readonly children: (value: T) => ComponentChildren;
@@ -17,7 +19,7 @@ interface PageProps<T> {
 
 /** A page with its heading, the age of its numbers, and the pods that are missing from them. */
 export function Page<T extends Coverage>(props: PageProps<T>) {
-  const { title, kind, reading, controls, children } = props;
+  const { title, kind, reading, actions, controls, children } = props;
   useEffect(() => {
     document.title = `${title} · Spillway`;
   }, [title]);
@@ -28,7 +30,10 @@ export function Page<T extends Coverage>(props: PageProps<T>) {
           {kind !== undefined && <p class="kind">{kind}</p>}
           <h1>{title}</h1>
         </div>
-        {reading.value !== undefined && <Age atMs={reading.value.readAtMs} />}
+        <div class="toolbar">
+          {reading.value !== undefined && <Age atMs={reading.value.readAtMs} />}
+          {actions}
+        </div>
       </div>
       {controls}
       <Loaded reading={reading}>{children}</Loaded>

@@ -1,7 +1,7 @@
 import type { DemandRow, ProblemView } from "../api.ts";
-import { RunRetries } from "./actions.tsx";
 import { Link, paths } from "./address.tsx";
 import { withLocalTimes } from "./format.ts";
+import { RetryGroup } from "./item-actions.tsx";
 
 const shownAtFirst = 5;
 
@@ -14,15 +14,25 @@ const nextSteps: Readonly<Record<string, string>> = {
   PROVIDERS_MISSING: "Start more workers, or lower desiredProviders.",
   QUEUE_FULL: "Start more workers, or raise queue.maxItems and queue.maxBytes.",
   DEMAND_PAUSED: "Its page shows how to resume it.",
+  KIND_UNKNOWN: "Start a worker that has the code, or open the kind's items and cancel them.",
+  BATCH_STALLED: "The Demand's page links to the batch and its parent.",
   INCOMPATIBLE: "Give both the same contract, or two versions in which no field has two types.",
   PEER_NOT_CONNECTED: "Check that no NetworkPolicy or firewall is between the two.",
 };
 
+/** Their texts name a command, where the console has a button or a link. */
+const forTerminal = [
+  "ITEMS_DEAD",
+  "ATTEMPTS_FAILING",
+  "DEMAND_PAUSED",
+  "KIND_UNKNOWN",
+  "BATCH_STALLED",
+];
+
 /** The first sentence of a problem, and what to do about it. */
 function splitProblem({ code, text }: ProblemView): readonly [string, string] {
   const [, first = text, rest = ""] = /^(.+?\.) (.+)$/s.exec(text) ?? [];
-  const isForTerminal = code === "ITEMS_DEAD" || code === "ATTEMPTS_FAILING";
-  return [first, `${isForTerminal ? "" : rest} ${nextSteps[code] ?? ""}`];
+  return [first, `${forTerminal.includes(code) ? "" : rest} ${nextSteps[code] ?? ""}`];
 }
 
 /**
@@ -45,7 +55,12 @@ export function Problems(props: {
         </p>
         {demand !== undefined && <Link href={paths.demand(demand)}>Open {demand}</Link>}
         {demand !== undefined && code === "ATTEMPTS_FAILING" && retrying > 0 && (
-          <RunRetries demand={demand} count={retrying} onEnd={() => props.onChange?.()} />
+          <RetryGroup
+            demand={demand}
+            state="delayed"
+            count={retrying}
+            onEnd={() => props.onChange?.()}
+          />
         )}
       </li>
     );

@@ -1,8 +1,8 @@
-/** The parts of a Demand's page for its one queue, its limits and its schedules. */
-import type { DemandDetail, ReplicationRow, ScheduleRow } from "../api.ts";
-import { LiftHolds } from "./actions.tsx";
+/** The parts of a Demand's page for its one queue, its pauses, limits, batches and schedules. */
+import type { DemandDetail, ReplicationRow, ScheduleRow, StalledBatchRow } from "../api.ts";
+import { LiftHolds, SetPaused } from "./actions.tsx";
 import { Link, paths } from "./address.tsx";
-import { countOf } from "./format.ts";
+import { countOf, formatDuration, parseBatchId, withLocalTimes } from "./format.ts";
 import { Facts, Section } from "./layout.tsx";
 import { type Column, Table } from "./table.tsx";
 import { None, Time, Value } from "./values.tsx";
@@ -37,6 +37,66 @@ export function ReplicatedQueue(row: ReplicationRow) {
           ["Term", term ?? <None />],
         ]}
       />
+    </Section>
+  );
+}
+
+export function Pauses(props: DemandDetail & { readonly onChange: () => void }) {
+  const { demand, resumeHint, readAtMs } = props;
+  // A queue refuses to resume while its manifest pauses it.
+  const mayResume = props.pauses.every(({ by }) => by === "call");
+  return props.pauses.map(({ by, sinceAtMs, exceptPods }) => (
+    <div key={by} class="banner warn pause">
+      <p>
+        <strong>Paused by {by === "call" ? "a call" : "its manifest"}</strong>
+        {sinceAtMs !== null &&
+          withLocalTimes(` since ${new Date(sinceAtMs).toISOString()}`, readAtMs)}
+        {exceptPods.length > 0 && `, but not at ${exceptPods.join(", ")}`}.{" "}
+        {by === "call" ? "A program, the command or a console has made it." : resumeHint.text}
+      </p>
+      {by === "call"
+        ? mayResume && <SetPaused demand={demand.name} isPaused={false} onEnd={props.onChange} />
+        : resumeHint.command !== undefined && <pre class="command">{resumeHint.command}</pre>}
+    </div>
+  ));
+}
+
+export function StalledBatches({ stalledBatches, demand: { name: demand } }: DemandDetail) {
+  if (stalledBatches.length === 0) return null;
+  const columns: readonly Column<StalledBatchRow>[] = [
+    {
+      title: "Batch",
+      cell: ({ id = "" }) => {
+        const name = parseBatchId(id)?.name;
+        if (name === undefined) return <Value of={null} />;
+        return (
+          <Link class="name" href={paths.items({ demand, batch: id })}>
+            {name}
+          </Link>
+        );
+      },
+    },
+    {
+      title: "Waits for",
+      cell: ({ open }) => (open === 0 ? "room for its next page" : countOf(open, "open item")),
+    },
+    { title: "Idle for", kind: "number", cell: (it) => formatDuration(it.idleSeconds * 1_000) },
+    {
+      title: "Parent",
+      cell: ({ id = "" }) => {
+        const parent = parseBatchId(id)?.parent;
+        return parent === undefined ? (
+          <Value of={null} />
+        ) : (
+          <Link href={paths.item(parent)}>Open</Link>
+        );
+      },
+    },
+  ];
+  const keyOf = (row: StalledBatchRow) => row.id ?? String(stalledBatches.indexOf(row));
+  return (
+    <Section title="Stalled batches">
+      <Table label="Stalled batches" columns={columns} rows={stalledBatches} keyOf={keyOf} />
     </Section>
   );
 }

@@ -13,7 +13,10 @@ export const stateWords: Readonly<Record<ItemState, string>> = {
   expired: "Expired",
 };
 
-export function State({ state }: { readonly state: ItemState }) {
+export function State(props: { readonly state: ItemState; readonly isSleeping?: boolean }) {
+  const { state, isSleeping } = props;
+  // A sleep is a part of the work, so it does not get the colour of a delay.
+  if (isSleeping === true) return <span class="badge leased">Sleeping</span>;
   return <span class={`badge ${state}`}>{stateWords[state]}</span>;
 }
 

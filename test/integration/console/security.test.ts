@@ -29,14 +29,16 @@ afterAll(() => up.remove());
 const reads = (): ConsoleCall[] =>
   [
     ...["target", "overview", "demand?name=thumbnails", "items", "search?text=a", "workers"],
+    "counts?demand=thumbnails",
     ...["tiers", "sessions?tier=carts&tag=a", `item?ticket=${ticket}`, `payloads?ticket=${ticket}`],
   ].map((name) => ({ path: `/api/${name}` }));
 
 const changes = (): ConsoleCall[] =>
   Object.entries({
     "change-items": { action: "cancel", tickets: [ticket] },
-    "redrive-code": { demand: "thumbnails", code: "BAD", limit: 1 },
-    "run-retries": { demand: "thumbnails" },
+    "cancel-parent": { ticket },
+    "change-matching": { action: "redrive", demand: "thumbnails", code: "BAD", limit: 1 },
+    "set-paused": { demand: "thumbnails", isPaused: false },
     "lift-holds": { demand: "thumbnails" },
     "end-sessions": { tier: "carts", tag: "a" },
   }).map(([name, body]) => ({ method: "POST", path: `/api/${name}`, body: JSON.stringify(body) }));
@@ -56,7 +58,7 @@ const withHeaders = (calls: readonly ConsoleCall[], ...variants: ConsoleCall["he
   variants.flatMap((headers) => calls.map((call) => ({ ...call, headers })));
 
 test("the unmodified requests succeed (control for the attack tests)", async () => {
-  for (const call of [...reads(), ...changes().slice(1)]) {
+  for (const call of [...reads(), ...changes().slice(2)]) {
     expect((await client.call(call)).status, call.path).toBe(200);
   }
 });
@@ -152,7 +154,7 @@ test("the console listens only on 127.0.0.1", async () => {
 test("no response has a sidecar's token, or the console's", async () => {
   const sidecarToken = /\d+\.[-\w]{43}/;
   expect((await up.call("web-0", "/v1/ops-tokens", {})).token).toMatch(sidecarToken);
-  for (const call of [{ path: "/" }, ...reads(), ...changes().slice(1)]) {
+  for (const call of [{ path: "/" }, ...reads(), ...changes().slice(2)]) {
     const whole = JSON.stringify(await client.call(call));
     expect(whole, call.path).not.toMatch(sidecarToken);
     expect(whole, call.path).not.toContain(client.token);

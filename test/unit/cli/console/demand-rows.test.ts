@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
 import {
   demandRow,
+  kindRows,
+  pauseRows,
+  type PodQueue,
   queueRows,
   queuesByDemand,
   workerRows,
@@ -66,4 +69,35 @@ test("a worker that no queue knows shows why it is idle, with pod names instead 
   const offer = { name: "c", running: 0, slots: 4, demands: [], notDelivering: "id-a differs" };
   const rows = workerRows([pod("a", {}), pod("w2", { capabilities: [offer] })], []);
   expect(rows).toMatchObject([{ name: "w2", slots: 4, idleReason: "a differs" }]);
+});
+
+function queuesWith(...reports: readonly object[]): PodQueue[] {
+  const pods = reports.map((it, at) => pod(`p${at}`, { demands: [{ ...queue, ...it }] }));
+  return queuesByDemand(pods).get("d") ?? [];
+}
+
+const kind = (name: string, ready = 0) => ({ name, counts: { ...counts, ready, leased: 0 } });
+
+test("kinds are summed over the queues, and the items without one have a row", () => {
+  const second = { kinds: [kind("b", 2), kind("a", 1)], unknownKinds: ["b"] };
+  expect(kindRows(queuesWith({ kinds: [kind("b", 1)] }, second))).toMatchObject([
+    { name: "a", isUnknown: false, counts: { ready: 1 } },
+    { name: "b", isUnknown: true, counts: { ready: 3 } },
+    { name: "(none)", counts: { ready: 2, leased: 2 } },
+  ]);
+  expect(kindRows(queues)).toEqual([]);
+});
+
+test("the kind `other` is the rest only if a queue has too many kinds", () => {
+  const many = Array.from({ length: 100 }, (_, at) => kind(`k${at}`));
+  const otherAmong = (kinds: readonly object[]) =>
+    kindRows(queuesWith({ kinds: [...kinds, kind("other")] })).find((it) => it.name === "other");
+  expect([otherAmong([])?.isRest, otherAmong(many)?.isRest]).toEqual([false, true]);
+});
+
+test("a call's pause marks the Demand, and names the queues that it does not cover", () => {
+  const paused = queuesWith({ pauses: [{ by: "call", since: "1970-01-01T00:00:01Z" }] }, {});
+  expect(pauseRows(demand, paused)).toEqual([{ by: "call", sinceAtMs: 1_000, exceptPods: ["p1"] }]);
+  expect(demandRow(demand, paused).isPaused).toBe(true);
+  expect(pauseRows({ ...demand, isPaused: true }, [])).toMatchObject([{ by: "manifest" }]);
 });

@@ -1,0 +1,220 @@
+/** The buttons that change items: chosen ones, all that match a filter, and those of a batch. */
+import type {
+  BatchView,
+  BulkFilter,
+  FailureGroup,
+  ItemAction,
+  ItemRow,
+  ItemState,
+} from "../api.ts";
+import { type Action, ActionButton, type Report } from "./actions.tsx";
+import { change, read } from "./client.ts";
+import { countOf, formatNumber, parseBatchId } from "./format.ts";
+
+const wording = {
+  redrive: {
+    question: (items: string) => `Try ${items} again?`,
+    consequence: "Each keeps its ticket and its saved steps, and gets all its attempts again.",
+    past: "Queued again:",
+  },
+  restart: {
+    question: (items: string) => `Start ${items} again?`,
+    consequence:
+      "Saved steps are deleted, so they run again, and batches are added again. Batches that " +
+      "were already added go on. This cannot be undone.",
+    past: "Started again:",
+  },
+  run: {
+    question: (items: string) => `Run ${items} now?`,
+    consequence: "Each stops waiting, and keeps the attempts that it has left.",
+    past: "No longer delayed:",
+  },
+  cancel: {
+    question: (items: string) => `Cancel ${items}?`,
+    consequence:
+      "A worker that runs one is told to stop. Batches that one has added go on. This cannot be " +
+      "undone.",
+    past: "Cancelled:",
+  },
+  discard: {
+    question: (items: string) => `Discard ${items}?`,
+    consequence: "Requests and outcomes are deleted. This cannot be undone.",
+    past: "Discarded:",
+  },
+} as const;
+
+const openStates: readonly ItemState[] = ["ready", "delayed", "leased"];
+
+/** The states of the items that each action changes. */
+export const statesOf: Readonly<Record<ItemAction, readonly ItemState[]>> = {
+  redrive: ["dead"],
+  restart: ["dead"],
+  discard: ["dead"],
+  cancel: openStates,
+};
+
+type OnEnd = Pick<Action, "onEnd">;
+
+/** The texts of an action on `count` items. @param which Such as " with the code X". */
+function describe(action: keyof typeof wording, count: number, which = "") {
+  const { question, consequence, past } = wording[action];
+  const items = countOf(count, "item");
+  return {
+    question: question(items + which),
+    consequence,
+    verb: question(items).slice(0, -1),
+    isFinal: action !== "redrive" && action !== "run",
+    report: (changed: number) => `${past} ${formatNumber(changed)} of ${items}.`,
+  };
+}
+
+/** The report of a change without a limit, whose count moves until it runs. */
+function reportOf(action: keyof typeof wording): Action["report"] {
+  return (changed) => `${wording[action].past} ${countOf(changed, "item")}.`;
+}
+
+/** The buttons for what can be done to these items. Each counts the items that it would change. */
+export function ItemButtons(
+  props: OnEnd & {
+    readonly items: readonly Pick<
+      ItemRow,
+      "ticket" | "state" | "waitsForRetry" | "checkpointBytes"
+    >[];
+  },
+) {
+  const { items, onEnd } = props;
+  const coveredBy = (action: ItemAction) =>
+    items.filter((it) => statesOf[action].includes(it.state));
+  const button = (kind: keyof typeof wording, chosen: typeof items) => {
+    const tickets = chosen.map((it) => it.ticket);
+    if (tickets.length === 0) return null;
+    const action: ItemAction = kind === "run" ? "redrive" : kind;
+    const run = () => change("change-items", { action, tickets });
+    const texts = describe(kind, tickets.length);
+    return <ActionButton action={{ ...texts, run, onEnd }}>{texts.verb}</ActionButton>;
+  };
+  // A producer's delay is cut only for one item at a time. A sleeper would only sleep again.
+  const delayed = items.filter(
+    (it) => it.state === "delayed" && (it.waitsForRetry || (items.length === 1 && !isSleeping(it))),
+  );
+  return (
+    <>
+      {button("run", delayed)}
+      {button("redrive", coveredBy("redrive"))}
+      {button(
+        "restart",
+        coveredBy("restart").filter((it) => it.checkpointBytes !== undefined),
+      )}
+      {button("discard", coveredBy("discard"))}
+      {button("cancel", coveredBy("cancel"))}
+    </>
+  );
+}
+
+/** Whether a worker has saved the item's progress, and given it back until a later time. */
+export function isSleeping(item: Pick<ItemRow, "state" | "waitsForRetry" | "checkpointBytes">) {
+  return item.state === "delayed" && !item.waitsForRetry && item.checkpointBytes !== undefined;
+}
+
+/** The button beside a group of failures. It redrives dead items, or runs the retries now. */
+export function RetryGroup(
+  props: OnEnd &
+    Pick<FailureGroup, "title" | "count"> &
+    Pick<BulkFilter, "demand" | "code"> & { readonly state: "dead" | "delayed" },
+) {
+  const { demand, state, code, title = code, count, onEnd } = props;
+  const which = code === undefined ? ` of ${demand}` : ` with the error “${title}”`;
+  // The number of retries always changes, so they have no limit. Each runs only once.
+  const limit = state === "dead" ? count : undefined;
+  const run: Action["run"] = (onProgress) =>
+    change("change-matching", { action: "redrive", demand, state, code, limit }, onProgress);
+  const texts =
+    state === "dead"
+      ? describe("redrive", count, which)
+      : {
+          ...describe("run", count, which),
+          consequence: "They stop waiting for their retry, and so do those that have just failed.",
+          report: reportOf("run"),
+        };
+  const label = state === "dead" ? "Try these again" : "Run these now";
+  return (
+    <ActionButton action={{ ...texts, run, onEnd }} label={`${label}: ${title ?? demand}`}>
+      {label}
+    </ActionButton>
+  );
+}
+
+const matchingLabels: Readonly<Record<ItemAction, string>> = {
+  redrive: "Try all dead again",
+  restart: "Start all dead again",
+  discard: "Discard all dead",
+  cancel: "Cancel all open",
+};
+
+/** A button that counts the items which match a filter, asks, and changes no more than those. */
+export function ChangeMatching(
+  props: OnEnd & { readonly action: ItemAction; readonly filter: BulkFilter },
+) {
+  const { action, filter, onEnd } = props;
+  const { demand: _demand, batch, ...others } = filter;
+  const isWholeBatch =
+    action === "cancel" && batch !== undefined && Object.values(others).every((it) => !it);
+  const prepare = async (): Promise<Action | Report> => {
+    const counted = await read("counts", filter);
+    if (!counted.ok) return { text: "Nothing was changed.", problems: [counted.failure.message] };
+    const { counts, problems } = counted.value;
+    const count = statesOf[action].reduce((sum, state) => sum + (counts[state] ?? 0), 0);
+    if (count === 0 && !isWholeBatch) return { text: "No such item was found.", problems };
+    const texts = describe(action, count, ` of ${describeFilter(filter)}`);
+    const limit = isWholeBatch ? undefined : count;
+    return {
+      ...texts,
+      consequence: [...problems, texts.consequence, ...(isWholeBatch ? [sealNote] : [])].join(" "),
+      report: isWholeBatch ? reportOf("cancel") : texts.report,
+      run: (onProgress) => change("change-matching", { ...filter, action, limit }, onProgress),
+      onEnd,
+    };
+  };
+  return (
+    <ActionButton action={prepare}>
+      {isWholeBatch ? "Cancel the batch" : matchingLabels[action]}
+    </ActionButton>
+  );
+}
+
+const sealNote =
+  "The batch gets no further items, and those that it gets until then are cancelled too. A parent " +
+  "that waits for it goes on.";
+
+/** Such as `mails with the kind “welcome” and the error “BAD”`. */
+function describeFilter({ demand, kind, batch, fairnessKey, code }: BulkFilter): string {
+  const name = batch && (parseBatchId(batch)?.name ?? batch);
+  const fields = { kind, batch: name, "fairness key": fairnessKey, error: code };
+  const parts = Object.entries(fields).flatMap(([label, it]) => (it ? `the ${label} “${it}”` : []));
+  return parts.length === 0 ? demand : `${demand} with ${parts.join(" and ")}`;
+}
+
+/** @param batches Its batches that have not ended. */
+export function CancelParent(
+  props: OnEnd & { readonly ticket: string; readonly batches: readonly BatchView[] },
+) {
+  const { ticket, batches, onEnd } = props;
+  const which = batches.length === 1 ? "its batch" : `its ${batches.length} batches`;
+  const open = countOf(
+    batches.reduce((sum, it) => sum + (it.counts?.open ?? 0), 0),
+    "open item",
+  );
+  const isKnown = batches.every((it) => it.counts !== undefined);
+  const action: Action = {
+    question: `Cancel this item and ${which}, with ${isKnown ? open : `at least ${open}`}?`,
+    consequence:
+      "Workers that run one are told to stop. Batches that the children have added go on. This " +
+      "cannot be undone.",
+    verb: `Cancel it and ${which}`,
+    isFinal: true,
+    report: reportOf("cancel"),
+    run: (onProgress) => change("cancel-parent", { ticket }, onProgress),
+    onEnd,
+  };
+  return <ActionButton action={action}>Cancel with {which}</ActionButton>;
+}

@@ -1,0 +1,146 @@
+/** The part of `spillway explain` for an item's steps. It asks the queues of its open batches. */
+import { CodedError } from "../../runtime/pure/coded-error.ts";
+import { type ReportedBatch, readBatch } from "./demand-admin.ts";
+import { sentence } from "./problem.ts";
+import { fetchPayloads } from "./queue-reports.ts";
+import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
+import { parseCheckpoint, type SavedProgress, type SavedStep } from "./steps.ts";
+
+interface BatchLook {
+  /** `adding`: further pages may follow. `unknown`: `problem` says why, as a sentence. */
+  readonly state: "adding" | "running" | "ended" | "cancelled" | "unknown";
+  readonly counts?: Omit<ReportedBatch, "id" | "pages" | "isSealed" | "wasCancelled">;
+  readonly problem?: string;
+}
+
+type SavedBatch = Extract<SavedStep, { type: "batch" }>;
+
+type ExplainedStep =
+  | Exclude<SavedStep, SavedBatch>
+  | (Omit<SavedBatch, "pages" | "result"> & BatchLook & { readonly isAwaited: boolean });
+
+export interface ExplainedProgress extends Omit<SavedProgress, "steps"> {
+  readonly steps?: readonly ExplainedStep[] | undefined;
+  /** Why the checkpoint could not be read, as a sentence. */
+  readonly problem?: string;
+}
+
+/** The sidecars that may have a queue of a Demand. */
+export type EndpointsOf = (demand: string) => Promise<readonly SidecarEndpoint[]>;
+
+/** A checkpoint may name hundreds of open batches, and the console asks every two seconds. */
+const maxLooks = 20;
+
+/** The command prints this many characters of a result. Its JSON has all. */
+const maxResultLength = 120;
+
+const barWidth = 20;
+
+/** @param owner The sidecar that has the item. */
+export async function readProgress(
+  owner: SidecarEndpoint,
+  item: { readonly ticket: string; readonly sizeBytes: number },
+  endpointsOf: EndpointsOf,
+): Promise<ExplainedProgress | undefined> {
+  const fetched = await fetchPayloads(owner, item.ticket, "checkpoint");
+  if (!fetched.ok) {
+    const problem = sentence(`Its steps cannot be read: ${fetched.reason}`);
+    return { sizeBytes: item.sizeBytes, problem };
+  }
+  if (fetched.value.checkpoint === undefined) return undefined;
+  const saved = parseCheckpoint(Buffer.from(fetched.value.checkpoint, "base64"));
+  let looks = 0;
+  const explained = saved.steps?.map(async (step): Promise<ExplainedStep> => {
+    if (step.type !== "batch") return step;
+    const { result, pages: _pages, ...batch } = step;
+    if (result !== undefined) {
+      const ended = lookOf({ ...result, open: 0, isSealed: true });
+      return { ...batch, ...ended, isAwaited: false };
+    }
+    const look =
+      ++looks > maxLooks
+        ? unknown(`Only the first ${maxLooks} open batches are read`)
+        : await lookAtBatch(endpointsOf, step);
+    return { ...batch, ...look, isAwaited: true };
+  });
+  return { ...saved, steps: explained && (await Promise.all(explained)) };
+}
+
+/** @param batch `pages` are those that its parent has saved, if that is known. */
+export async function lookAtBatch(
+  endpointsOf: EndpointsOf,
+  batch: { readonly demand: string; readonly id: string; readonly pages?: number },
+): Promise<BatchLook> {
+  try {
+    const found = await readBatch(await endpointsOf(batch.demand), batch);
+    if (found !== undefined && found.pages >= (batch.pages ?? 0)) return lookOf(found);
+    if (batch.pages === undefined) return unknown("The queue has no such batch, or no longer");
+    // A parent saves its entry before it sends the first page.
+    if (batch.pages === 0) return { state: "adding" };
+    return unknown(
+      "The queue has lost this batch or some of its pages, so it ends with BATCH_LOST",
+    );
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    return unknown(`Its counts cannot be read: ${error.message}`);
+  }
+}
+
+function unknown(problem: string): BatchLook {
+  return { state: "unknown", problem: sentence(problem) };
+}
+
+function lookOf(batch: Omit<ReportedBatch, "id" | "pages">): BatchLook {
+  const { isSealed, wasCancelled, added, open, done, dead, cancelled, expired } = batch;
+  const sealed = open > 0 ? "running" : "ended";
+  const state = wasCancelled ? "cancelled" : isSealed ? sealed : "adding";
+  return { state, counts: { added, open, done, dead, cancelled, expired } };
+}
+
+/** Continues the sentence "it sleeps until …". It is empty if the checkpoint says nothing. */
+export function describeWaits(progress: ExplainedProgress | undefined, nowMs: number): string {
+  const waits = (progress?.steps ?? []).filter((step) =>
+    step.type === "batch" ? step.isAwaited : step.type === "sleep" && step.untilAtMs > nowMs,
+  );
+  const names = waits
+    .slice(0, 3)
+    .map(({ type, name }) => `${type === "batch" ? "for the batch" : "at the step"} "${name}"`);
+  if (waits.length > names.length) names.push(`${waits.length - names.length} more`);
+  return waits.length === 0 ? "" : `, ${names.join(" and ")}`;
+}
+
+export function formatProgress(progress: ExplainedProgress): string[] {
+  const { sizeBytes, steps, cursor, problem } = progress;
+  if (steps === undefined) return [`checkpoint  ${sizeBytes} bytes`, ...(problem ? [problem] : [])];
+  return [
+    ...(steps.length === 0 ? [] : ["steps", ...steps.flatMap(formatStep)]),
+    ...(cursor === undefined ? [] : [`cursor  ${clip(cursor)}`]),
+  ];
+}
+
+const batchWords = {
+  adding: "adding items",
+  running: "all added",
+  ended: "ended",
+  cancelled: "cancelled",
+  unknown: "unknown",
+} as const;
+
+function formatStep(step: ExplainedStep): string[] {
+  const head = `  ${step.name}  `;
+  if (step.type === "step") return [`${head}done${step.result ? `: ${clip(step.result)}` : ""}`];
+  if (step.type === "sleep")
+    return [`${head}sleep until ${new Date(step.untilAtMs).toISOString()}`];
+  const { demand, id, state, counts, problem } = step;
+  const title = `${head}batch in ${demand}, ${batchWords[state]}: ${id}`;
+  if (counts === undefined) return [title, ...(problem ? [`    ${problem}`] : [])];
+  const { added, ...parts } = counts;
+  const filled = added === 0 ? 0 : Math.floor((barWidth * (added - parts.open)) / added);
+  const bar = "#".repeat(Math.max(0, filled)).padEnd(barWidth, ".");
+  const numbers = Object.entries(parts).flatMap(([name, it]) => (it ? `${it} ${name}` : []));
+  return [title, `    [${bar}] ${[`${added} added`, ...numbers].join(", ")}`];
+}
+
+function clip(text: string): string {
+  return text.length > maxResultLength ? `${text.slice(0, maxResultLength).toWellFormed()}…` : text;
+}

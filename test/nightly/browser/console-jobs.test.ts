@@ -1,0 +1,97 @@
+/** The console's pages for kinds, steps, batches and pauses, in Chromium. */
+import axe from "axe-core";
+import type { Browser, Page } from "playwright-core";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
+import { button, expectText, link, rows } from "../../support/console-locators.ts";
+import { type RunningOffice, startOffice } from "../../support/running-office.ts";
+import { launchChromium } from "../../support/running-shop.ts";
+import { chromiumPath, skipUnless } from "../../support/skip-unless.ts";
+
+skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("jobs", () => {
+  let office: RunningOffice;
+  let browser: Browser;
+  beforeAll(async () => {
+    [office, browser] = await Promise.all([startOffice(), launchChromium()]);
+    return () => browser.close().then(() => office.remove());
+  });
+
+  async function open(path: string): Promise<Page> {
+    const page = await browser.newPage();
+    onTestFinished(() => page.close());
+    await page.goto(office.client.url.origin + path + office.client.url.hash);
+    return page;
+  }
+
+  const confirm = (page: Page, name: string) => button(page.getByRole("dialog"), name).click();
+
+  test("all items of a kind are cancelled after a question with their count", async () => {
+    await office.send({ mails: { digest: 2, reminder: 150 } });
+    const page = await open("/demands/mails");
+    await link(rows(page, "Kinds"), "reminder").click();
+    await button(page, "Cancel all open").click();
+    await confirm(page, "Cancel 150 items");
+    await expectText(page.getByRole("status"), "150 of 150 items");
+  });
+
+  test("a parent and its children link to each other, and are cancelled together", async () => {
+    const { ticket } = await office.send({ mails: { digest: 2, bounce: 1, reminder: 4 } });
+    const page = await open(`/items/${ticket}`);
+    await link(page, "Dead 1").click();
+    await link(rows(page, "Items"), /^…/).click();
+    await link(page.locator(".facts"), `…${ticket.slice(-10)}`).click();
+    await button(page, "Cancel with its batch").click();
+    await confirm(page, "Cancel it and its batch");
+    await expectText(page.getByRole("status"), "5 items");
+  });
+
+  test("a long change shows its progress, and claims no end that it has not seen", async () => {
+    const { batch } = await office.send({ mails: { reminder: 2 } });
+    const page = await open(`/items?demand=mails&batch=${batch}`);
+    const json = { changed: 1, problems: [], runningId: "a" };
+    const lost = Promise.withResolvers<void>();
+    await page.route("**/api/change-matching", (route) => route.fulfill({ json }));
+    await page.route("**/api/progress*", (route) => lost.promise.then(() => route.abort()));
+    await button(page, "Cancel the batch").click();
+    await confirm(page, "Cancel 2 items");
+    await expectText(page.getByRole("dialog"), "1 so far");
+    lost.resolve();
+    await expectText(page.locator(".toast.warn"), /1 item[^]*more may have been changed/);
+  });
+
+  test("a Demand is paused and resumed, but its manifest's pause has no button", async () => {
+    const page = await open("/demands/mails");
+    for (const verb of ["Pause", "Resume"]) {
+      await button(page, verb).click();
+      await confirm(page, `${verb} it`);
+    }
+    await button(page, "Pause").waitFor();
+    const archive = await open("/demands/archive");
+    await expectText(archive.locator(".pause"), "manifest");
+    expect(await button(archive, "Resume").count()).toBe(0);
+  });
+
+  test("axe-core finds no violations in light and dark mode, at 360 and 1280 px", async () => {
+    const { ticket, batch } = await office.send({ mails: { digest: 5, bounce: 1, reminder: 4 } });
+    const paths = [`/items/${ticket}`, `/items?demand=mails&batch=${batch}`, "/demands/mails"];
+    for (const path of [...paths, "/demands/archive"]) {
+      const page = await open(path);
+      await page.locator(".age").waitFor();
+      await page.evaluate(axe.source);
+      for (const [width, colorScheme] of [
+        [360, "dark"],
+        [1_280, "light"],
+      ] as const) {
+        await page.setViewportSize({ width, height: 800 });
+        await page.emulateMedia({ colorScheme });
+        const { violations } = await page.evaluate<axe.AxeResults>("axe.run()");
+        expect
+          .soft(
+            violations.map(({ id, nodes }) => [id, nodes[0]?.html]),
+            path,
+          )
+          .toEqual([]);
+        expect.soft(await page.evaluate("document.body.scrollWidth"), path).toBe(width);
+      }
+    }
+  });
+});

@@ -1,0 +1,39 @@
+apiVersion: spillway.dev/v1alpha1
+kind: Demand
+metadata: { name: newsletters }
+spec:
+  contract: { json: newsletter }
+  selector: { matchLabels: { app: office } }
+  desiredProviders: 1
+---
+apiVersion: spillway.dev/v1alpha1
+kind: Capability
+metadata: { name: newsletters }
+spec:
+  contract: { json: newsletter }
+  selector: { matchLabels: { app: office } }
+---
+apiVersion: spillway.dev/v1alpha1
+kind: Demand
+metadata: { name: mails }
+spec:
+  contract: { json: mail }
+  selector: { matchLabels: { app: office } }
+  desiredProviders: 1
+---
+apiVersion: spillway.dev/v1alpha1
+kind: Capability
+metadata: { name: mails }
+spec:
+  contract: { json: mail }
+  selector: { matchLabels: { app: office } }
+  concurrency: 20
+---
+apiVersion: spillway.dev/v1alpha1
+kind: Demand
+metadata: { name: archive }
+spec:
+  contract: { json: letter }
+  selector: { matchLabels: { app: office } }
+  desiredProviders: 1
+  paused: true

@@ -1,0 +1,47 @@
+/** A parent that sends a newsletter as a batch, and the worker of its children. */
+import { createServer } from "node:http";
+import { Capability, CML, Demand, RejectError } from "spillway";
+
+/** The numbers of its mails, by their kinds. Reminders wait for an hour, and bounces are dead. */
+export interface Newsletter {
+  readonly mails: Readonly<Partial<Record<"digest" | "bounce" | "reminder", number>>>;
+  /** It is rejected when its batch has ended. Otherwise it sleeps for a day. */
+  readonly fails?: boolean;
+}
+
+CML.Config.useSidecar(process.env["SPILLWAY_SOCKET"] ?? "");
+
+const mails = new Demand<{ kind: string }, object>({ name: "mails", json: "mail" });
+
+const parent = new Capability<Newsletter, object>(
+  { name: "newsletters", json: "newsletter" },
+  async (newsletter, job) => {
+    await job.step("render", (key) => ({ url: "https://example.com/secret-issue", key }));
+    await job.save({ after: "secret-reader" });
+    const requests = Object.entries(newsletter.mails).flatMap(([kind, length]) =>
+      Array.from({ length }, () => ({ kind })),
+    );
+    await job.batch("send", mails, requests, ({ kind }) => ({
+      kind,
+      delayMs: kind === "reminder" ? 3_600_000 : 0,
+    }));
+    if (newsletter.fails === true) throw new RejectError("NO_REPORT", "The report has no template");
+    await job.sleep("wait for bounces", 86_400_000);
+    return {};
+  },
+);
+
+const child = new Capability<{ kind: string }, object>(
+  { name: "mails", json: "mail" },
+  ({ kind }) => {
+    if (kind === "bounce") throw new RejectError("BAD_ADDRESS", "550 No such user");
+    return {};
+  },
+);
+
+const server = createServer((_, response) => response.end());
+server.listen(Number(process.env["PORT"]), "127.0.0.1");
+process.once("SIGTERM", () => {
+  server.close();
+  void Promise.all([parent.close(), child.close()]).then(() => mails.close());
+});

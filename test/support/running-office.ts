@@ -1,0 +1,46 @@
+/** The folder `office` under `spillway up --console`. */
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import { expect } from "vitest";
+import { ConsoleClient } from "./console-client.ts";
+import { eventually } from "./eventually.ts";
+import type { Newsletter } from "./office/office.ts";
+import { reservePort } from "./ports.ts";
+import { repository, startFolder } from "./running-folder.ts";
+import { socketCall } from "./socket-client.ts";
+
+export type RunningOffice = Awaited<ReturnType<typeof startOffice>>;
+
+export async function startOffice() {
+  mkdirSync(join(repository, "tmp"), { recursive: true });
+  const folder = mkdtempSync(join(repository, "tmp/office-"));
+  cpSync(join(import.meta.dirname, "office"), folder, { recursive: true });
+  const [apps, port] = [join(folder, "apps.yaml"), await reservePort()];
+  writeFileSync(apps, readFileSync(apps, "utf8").replace("8080", String(port)));
+  const running = await startFolder(relative(repository, folder), port, ["--console"]);
+  const client = await eventually(() => new ConsoleClient(running.output()));
+  const socketPath = running.status().programs[0]?.sidecar.socketPath ?? "";
+
+  /** Resolves when all its mails but the reminders have ended, and it sleeps or is dead. */
+  async function send(newsletter: Newsletter) {
+    const { text } = await socketCall(socketPath, {
+      method: "POST",
+      path: "/v1/demands/newsletters/items",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(newsletter),
+    });
+    const ticket: string = JSON.parse(text).ticket;
+    const open = newsletter.mails.reminder ?? 0;
+    const added = Object.values(newsletter.mails).reduce((sum, count) => sum + count, 0);
+    const detail = await eventually(async () => {
+      const found = await client.read("item", { ticket });
+      expect(found.checkpoint?.steps?.[1]).toMatchObject({ counts: { added, open } });
+      expect(found.checkpoint?.steps?.[1]).toMatchObject({ isAwaited: open > 0 });
+      expect(found.reasons[0]?.code).toBe(newsletter.fails === true ? "ENDED" : "SLEEPING");
+      return found;
+    });
+    return { ticket, batch: `1.${ticket}.0.send`, detail };
+  }
+
+  return { ...running, client, send };
+}
