@@ -153,7 +153,7 @@ ${table(
   [
     [
       "`SIDECAR_UNREACHABLE`",
-      "The sidecar has not responded for 60 s, or for 20 s to a lookup or a cancel.",
+      "The sidecar has not responded for 60 s, or for 20 s to a call such as a lookup. A list or a slice has 40 s.",
     ],
     [
       "`DEMAND_CLOSED`",
@@ -165,6 +165,24 @@ ${table(
       "`ITERATION_FAILED`",
       "The iterable of `addMany`, or the function for its options, has thrown an error.",
     ],
+  ],
+)}
+
+The clients end a job with [steps or batches](steps.md) with these codes. Its producer gets them in a \`WorkerError\`:
+
+${table(
+  ["code", "meaning"],
+  [
+    [
+      "`INVALID_STEP`",
+      "A step, sleep or batch was used wrongly, for example with a name that the attempt had already used. The message says how. The item is dead.",
+    ],
+    ["`PAYLOAD_TOO_LARGE`", "The checkpoint exceeds 64 KiB, or a page of a batch can never fit."],
+    [
+      "`BATCH_LOST`",
+      "The children's queue has lost the batch. The parent is dead, unless it catches this error.",
+    ],
+    ["`CRASHED`", "A test has asked for the attempt to end after a step."],
   ],
 )}
 

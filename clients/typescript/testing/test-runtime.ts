@@ -263,11 +263,12 @@ export class TestRuntime implements TestMode {
   async #settle(waitsForTasks = false): Promise<void> {
     const { timeoutMs } = this.node;
     const deadlineMs = performance.now() + timeoutMs;
-    for (let quiet = 0; quiet < quietTurns; ) {
+    for (let quiet = 0, idle = 0; quiet < quietTurns; ) {
       const before = this.#activity;
       await nextTurn();
       const task = waitsForTasks && [...this.#tasks].find((it) => it.awaitedCount === 0);
-      quiet = task || this.#activity !== before ? 0 : quiet + 1;
+      idle = this.#activity === before ? idle + 1 : 0;
+      quiet = task || idle === 0 ? 0 : quiet + 1;
       if (quiet === 0 && performance.now() > deadlineMs) {
         const message =
           `The work that is due has not ended after ${timeoutMs} ms of real time` +
@@ -275,8 +276,8 @@ export class TestRuntime implements TestMode {
           "returns or for items that add items without end, or raise timeoutMs in `reset`.";
         throw new SdkError("TEST_TIMEOUT", message);
       }
-      // A function that waits for real I/O should have the processor.
-      if (task && this.#activity === before) await sleep(1);
+      // A function that waits for real I/O should have the processor. A call to the engine is faster.
+      if (task && idle >= quietTurns) await sleep(1);
     }
   }
 }

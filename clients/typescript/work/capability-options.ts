@@ -81,7 +81,8 @@ export interface WorkContext {
    * value is as it is after JSON, so a `Date` is a string. Steps may run concurrently.
    * @param name 1 to 64 printable ASCII characters. An attempt may use each name once.
    * @param work runs at least once. Its `key` is the same each time, for other systems to detect a
-   *   repeat. All results of an item may have 64 KiB.
+   *   repeat. All results of an item may have 64 KiB. It must not await a sleep or a batch,
+   *   because those wait for it.
    * @throws {InterruptedError} if the attempt is over. An invalid name or result makes the item
    *   dead. An error of `work` is thrown as it is.
    */

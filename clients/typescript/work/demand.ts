@@ -284,7 +284,7 @@ export class Demand<Req = unknown, Res = unknown> {
    * @returns false if the item had already ended in another way.
    * @throws {ItemError} for example `UNKNOWN_TICKET` or `QUEUE_AWAY`.
    */
-  cancel(id: string): Promise<boolean> {
+  async cancel(id: string): Promise<boolean> {
     return this.#track(this.#admin.cancel(id));
   }
 
@@ -330,7 +330,7 @@ export class Demand<Req = unknown, Res = unknown> {
    * Runs the dead items of a filter again, from their checkpoints. With the state `delayed`, it runs
    * the items that wait for a retry now. Otherwise it is like `cancelMany`.
    */
-  redriveMany(filter: ItemFilter, options: RedriveOptions = {}): Promise<RedriveResult> {
+  async redriveMany(filter: ItemFilter, options: RedriveOptions = {}): Promise<RedriveResult> {
     return this.#track(this.#admin.change("redrive", filter, options));
   }
 
@@ -345,7 +345,7 @@ export class Demand<Req = unknown, Res = unknown> {
    * @returns false if a call had already paused it.
    * @throws {ItemError} for example `QUEUE_AWAY`.
    */
-  pause(): Promise<boolean> {
+  async pause(): Promise<boolean> {
     return this.#track(this.#admin.setPaused(true));
   }
 
@@ -354,7 +354,7 @@ export class Demand<Req = unknown, Res = unknown> {
    * @returns false if the queue was not paused.
    * @throws {ItemError} for example `INVALID_ARGUMENT` if the manifest has paused the Demand.
    */
-  resume(): Promise<boolean> {
+  async resume(): Promise<boolean> {
     return this.#track(this.#admin.setPaused(false));
   }
 

@@ -18,6 +18,7 @@ import {
 } from "../../../../../clients/typescript/index.ts";
 import { sidecarHost, TestSidecar, textNode } from "../../../../support/sdk-host.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
+import { testApp } from "../../../../support/test-app.ts";
 
 const [traceId, spanId] = ["0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"];
 const traceparent = `00-${traceId}-${spanId}-01`;
@@ -123,6 +124,26 @@ test("each attempt has a span with the code of its error", async () => {
     ["NEVER", { code: SpanStatusCode.ERROR }],
   ]);
   expect(spans("send texts")).toMatchObject([{ status: { code: SpanStatusCode.UNSET } }]);
+});
+
+test("the children of a batch continue their parent's trace, and a wait is no error", async () => {
+  const spans = register();
+  const { environment, demand, worker } = await testApp({
+    demands: { mails: { queue: { maxItems: 2 } } },
+  });
+  const mails = demand("mails");
+  worker("mails", () => null);
+  worker("parents", (_request, job) => job.batch("send", mails, [1, 2]));
+  await demand("parents").add(null, { traceparent });
+  await environment.advance(1_000);
+
+  expect(spans("process mails").map((span) => span.spanContext().traceId)).toEqual([
+    traceId,
+    traceId,
+  ]);
+  expect(spans("process parents").length).toBeGreaterThan(1);
+  const codes = ["process parents", "send mails"].flatMap(spans).map(({ status }) => status.code);
+  expect(codes).not.toContain(SpanStatusCode.ERROR);
 });
 
 test("a refused add has a span with the code of the refusal, and no message id", async () => {

@@ -195,7 +195,7 @@ describe("a parent", () => {
   test.each<[string, BatchSource<unknown>, object, string]>([
     ["a page of 1,001 items", () => ({ requests: upTo(1_001) }), {}, "PAYLOAD_TOO_LARGE"],
     ["a page beyond its share", () => ({ requests: upTo(6) }), {}, "PAYLOAD_TOO_LARGE"],
-    ["an item beyond the limit", [1, "x".repeat(2 ** 21)], {}, "PAYLOAD_TOO_LARGE"],
+    ["an item beyond the limit", [1, "x".repeat(2 ** 20)], {}, "PAYLOAD_TOO_LARGE"],
     ["a request that is not JSON", [1n], {}, "INVALID_PAYLOAD"],
     ["a unique key", [1], { uniqueKey: "a" }, "INVALID_ARGUMENT"],
     ["a negative priority", [1], { priority: -1 }, "INVALID_ARGUMENT"],
@@ -203,7 +203,7 @@ describe("a parent", () => {
     ["a source that returns no page", () => [1] as never, {}, "INVALID_STEP"],
     ["a Set as its source", new Set([1]) as never, {}, "INVALID_STEP"],
   ])("is dead at once for %s", async (_what, source, options, code) => {
-    const demands = { mails: { queue: { maxItems: 10 } } };
+    const demands = { mails: { queue: { maxItems: 10, maxBytes: 2 ** 20 } } };
     expect(await (await start(source, options, { demands })).after(0)).toBe(code);
   });
 

@@ -379,7 +379,7 @@ describe("close", () => {
   });
 });
 
-describe("lookups", () => {
+describe("calls", () => {
   test("stay within the stream's limit, and are sent again after a reconnect", async () => {
     const { demand, link, reconnect } = open();
     const found = Promise.all(Array.from({ length: 33 }, (_, at) => demand.lookup(`t${at}`)));
@@ -394,6 +394,17 @@ describe("lookups", () => {
       await tick();
     }
     expect((await found).map((it) => it?.state)).toEqual(Array(33).fill("leased"));
+  });
+
+  test("keep their order across a reconnect, but one with a limit is not repeated", async () => {
+    const { demand, link, reconnect } = open();
+    const limited = demand.cancelMany({ all: true }, { limit: 5 }).catch(({ code }) => code);
+    void Promise.allSettled([demand.pause(), demand.resume()]);
+    await tick();
+    expect(link.calls.splice(0)).toHaveLength(3);
+    await reconnect();
+    expect(link.calls.map(({ kind }) => kind.value)).toEqual([true, false]);
+    expect(await limited).toBe("SIDECAR_UNREACHABLE");
   });
 
   test("fail if the sidecar does not respond, and after close", async () => {
