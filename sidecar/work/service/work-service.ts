@@ -36,9 +36,6 @@ export interface LiftedHolds extends Pick<ItemsPage, "pod"> {
   readonly lifted: number;
 }
 
-/** Whether a call goes to the primary of a replicated queue, or stays at this pod. */
-export type QueueScope = "demand" | "pod";
-
 /** Selects one page of a Demand's items. */
 export interface ItemsQuery {
   /** 1 to 1,000. */
@@ -175,9 +172,9 @@ export interface ProducerService {
    * cursor. If a primary fails meanwhile, `counts` may lack the items of one slice. Refusals:
    * UNKNOWN_DEMAND, INVALID_ARGUMENT, UNKNOWN_TICKET, DRAINING, QUEUE_AWAY.
    */
-  bulk(demand: string, bulk: Bulk, scope: QueueScope): Promise<Result<BulkResult>>;
+  bulk(demand: string, bulk: Bulk): Promise<Result<BulkResult>>;
   /** Refusals: UNKNOWN_DEMAND, QUEUE_AWAY, and INVALID_ARGUMENT for lifting `spec.paused`. */
-  setPaused(demand: string, isPaused: boolean, scope: QueueScope): Promise<Result<PauseResult>>;
+  setPaused(demand: string, isPaused: boolean): Promise<Result<PauseResult>>;
   /**
    * Reads or extends a batch (../items/batches.ts). The caller must have checked the requests of a
    * page against the Demand's current contract. Refusals: UNKNOWN_DEMAND, INVALID_ARGUMENT,
@@ -188,11 +185,7 @@ export interface ProducerService {
    * Ends holds that workers have set. Refusals: UNKNOWN_DEMAND, QUEUE_AWAY.
    * @param fairnessKey is empty for the items without one. If undefined, all holds end.
    */
-  liftHolds(
-    demand: string,
-    fairnessKey: string | undefined,
-    scope: QueueScope,
-  ): Promise<Result<LiftedHolds>>;
+  liftHolds(demand: string, fairnessKey: string | undefined): Promise<Result<LiftedHolds>>;
   /**
    * Subscribes to the outcomes of a Demand. With `afterId`, the retained outcomes after that event
    * are replayed first.

@@ -56,11 +56,11 @@ export class ProducerCalls {
       }
       case "bulk": {
         const bulk = readBulk(call.value);
-        const slice = bulk.ok ? await work.bulk(demand, bulk.value, "demand") : bulk;
+        const slice = bulk.ok ? await work.bulk(demand, bulk.value) : bulk;
         return responseOf(slice, (it) => ({ kind: { case: "slice", value: sliceMessage(it) } }));
       }
       case "setPaused":
-        return responseOf(await work.setPaused(demand, call.value, "demand"), (it) => ({
+        return responseOf(await work.setPaused(demand, call.value), (it) => ({
           kind: { case: "hasChanged", value: it.hasChanged },
         }));
       case "batch":

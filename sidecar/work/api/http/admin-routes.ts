@@ -113,7 +113,7 @@ async function runBulk(
   for (;;) {
     const { all, restart } = input;
     const bulk = { action, filter: filter.value, all, restart, limit, cursor };
-    const slice = await work.bulk(demand, bulk, "demand");
+    const slice = await work.bulk(demand, bulk);
     if (!slice.ok) {
       const changed = action === "count" ? 0 : totalOf(sum.counts);
       const detail = `${slice.refusal.detail} Items that the call had changed: ${changed}.`;
@@ -248,7 +248,7 @@ function pauseRoute(app: FastifyInstance, { node }: WorkContext, action: keyof t
       },
     },
     handler: async ({ params }, reply) => {
-      const result = await node.work.setPaused(params.demand, action === "pause", "demand");
+      const result = await node.work.setPaused(params.demand, action === "pause");
       return result.ok ? reply.send(result.value) : sendProblem(reply, result.refusal);
     },
   });
@@ -323,7 +323,7 @@ function liftHoldsRoute(app: FastifyInstance, { node }: WorkContext): void {
       },
     },
     handler: async ({ params, body }, reply) => {
-      const result = await node.work.liftHolds(params.demand, body.fairnessKey, "demand");
+      const result = await node.work.liftHolds(params.demand, body.fairnessKey);
       return result.ok ? reply.send(result.value) : sendProblem(reply, result.refusal);
     },
   });

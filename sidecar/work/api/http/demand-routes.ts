@@ -8,7 +8,7 @@ import { cursorAfter, listedBytes } from "../../service/item-pages.ts";
 import { encodeItemJson } from "./item-json.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { paginate, type PageQuery } from "../../../http/bodies/page.ts";
-import type { ItemsPage, QueueScope } from "../../service/work-service.ts";
+import type { ItemsPage } from "../../service/work-service.ts";
 import { jsonMediaType } from "../../../http/bodies/media-type.ts";
 import { sendWithinBudget } from "../../../http/server/program-budget.ts";
 import { sendProblem } from "../../../http/problems/problem.ts";
@@ -221,7 +221,7 @@ async function described({ node }: WorkContext, own: DemandReport): Promise<Part
 export function listDemandsRoute(
   app: FastifyInstance,
   context: WorkContext,
-  scope: QueueScope = "pod",
+  scope: "demand" | "pod" = "pod",
   shown = (report: DemandReport, _request: FastifyRequest) => report,
 ): void {
   app.route<{ Querystring: PageQuery }>({

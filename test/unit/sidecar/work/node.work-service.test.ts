@@ -79,15 +79,15 @@ test("dead items are read with their request and errors, and redriven by ticket"
   const foreign = await cluster.add(other, "ask");
   const query = { action: "redrive", filter: { tickets: [ticket, foreign] } } as const;
   const invalid = { ...query, filter: { tickets: [ticket, "abc"] } };
-  expect(await work.bulk("ask", invalid, "pod")).toMatchObject({
+  expect(await work.bulk("ask", invalid)).toMatchObject({
     refusal: { code: "UNKNOWN_TICKET" },
   });
-  expect(await work.bulk("ask", query, "pod")).toMatchObject({
+  expect(await work.bulk("ask", query)).toMatchObject({
     ok: true,
     value: { counts: { dead: 1 }, pod: "node" },
   });
   expect(await work.redrive(ticket)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
-  expect(await work.bulk("nothing", query, "demand")).toMatchObject({
+  expect(await work.bulk("nothing", query)).toMatchObject({
     refusal: { code: "UNKNOWN_DEMAND" },
   });
 });

@@ -20,14 +20,14 @@ describe.each(["backup", "forwarder"] as const)("at the %s", (role) => {
     await pods.work();
     const options = { kind: "own", uniqueKey: "u", keepExisting: true };
     const ticket = await pods.add(pod, options);
-    const paused = await pods.value(pod.work.setPaused("echo", true, "demand"));
+    const paused = await pods.value(pod.work.setPaused("echo", true));
     await pods.kill(pods.role("primary"));
     const counts = { pages: 1, cursor: "a", open: 1, done: 1 };
     expect(await pods.value(pod.work.batch("echo", page))).toMatchObject(counts);
     expect(await pods.add(pod, { ...options, kind: "later" })).toBe(ticket);
     const { items } = await pods.value(pod.work.items("echo", { filter: {}, limit: 9 }));
     expect(items).toMatchObject([{ kind: "mail", batch: id }, { batch: id }, { kind: "own" }]);
-    const resumed = await pods.value(pod.work.setPaused("echo", false, "demand"));
+    const resumed = await pods.value(pod.work.setPaused("echo", false));
     expect([paused, resumed]).toEqual([{ hasChanged: true }, { hasChanged: true }]);
   });
 });
@@ -74,7 +74,7 @@ test("a queue on a disk keeps a checkpoint and a pause, and refuses a batch", as
   cluster.network.heal("web", "worker");
   const work = createWorkService((await start(left)).node);
   await cluster.time.elapse(10);
-  const resumed = await at(work.setPaused("echo", false, "demand"));
+  const resumed = await at(work.setPaused("echo", false));
   expect(resumed).toEqual({ ok: true, value: { hasChanged: true, pod: "web" } });
   expect([...((await cluster.pull(worker, "echo")).checkpoint ?? [])]).toEqual([7]);
   const refusal = { code: "INVALID_ARGUMENT" };

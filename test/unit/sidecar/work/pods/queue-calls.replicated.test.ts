@@ -29,11 +29,7 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
     expect(await pods.code(work.cancel(done))).toBe("ALREADY_ENDED");
     expect(await pods.value(work.redrive(dead))).toMatchObject({ state: "ready" });
     await pods.work({ kind: "reject", error });
-    const discard = work.bulk(
-      "echo",
-      { action: "discard", filter: {}, all: true, limit: 5 },
-      "demand",
-    );
+    const discard = work.bulk("echo", { action: "discard", filter: {}, all: true, limit: 5 });
     expect(await pods.value(discard)).toMatchObject({ counts: { dead: 1 } });
 
     const [own] = work.demands();
@@ -57,7 +53,7 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
       await pods.work({ kind: "reject", error });
     }
     if (role !== "primary") await pods.kill(pods.role("primary"));
-    const all = pod.work.bulk("echo", { action: "redrive", filter: {}, all: true }, "demand");
+    const all = pod.work.bulk("echo", { action: "redrive", filter: {}, all: true });
     expect(await pods.value(all)).toMatchObject({ counts: { dead: 1 }, skipped: 1 });
   });
 
@@ -71,13 +67,9 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
       await pods.work({ ...failure, ...how });
     }
     expect(await pods.value(pod.work.redrive(tickets[0] ?? ""))).toMatchObject({ state: "ready" });
-    const all = pod.work.bulk(
-      "echo",
-      { action: "redrive", filter: { state: "delayed" } },
-      "demand",
-    );
+    const all = pod.work.bulk("echo", { action: "redrive", filter: { state: "delayed" } });
     expect(await pods.value(all)).toMatchObject({ counts: { delayed: 1 } });
-    expect(await pods.value(pod.work.liftHolds("echo", "", "demand"))).toEqual({ lifted: 1 });
+    expect(await pods.value(pod.work.liftHolds("echo", ""))).toEqual({ lifted: 1 });
     await pods.kill(pods.role("primary"));
     const done = [await pods.work(), await pods.work(), await pods.work()];
     expect(done.sort()).toEqual(tickets.sort());

@@ -296,7 +296,7 @@ test("lists, redrives and discards cover one pod, and name it", async () => {
   await at(worker.node.capabilities.settle(lease, { kind: "reject", error }));
   const list = (pod: ClusterNode) => at(workOf(pod).items("echo", { filter: {}, limit: 9 }));
   const change = (pod: ClusterNode, action: "redrive" | "discard") =>
-    at(workOf(pod).bulk("echo", { action, filter: {}, all: true }, "demand"));
+    at(workOf(pod).bulk("echo", { action, filter: {}, all: true }));
   expect(await list(second)).toMatchObject({ value: { items: [], pod: "web-1" } });
   expect(await change(second, "discard")).toMatchObject({
     value: { counts: { dead: 0 }, pod: "web-1" },
