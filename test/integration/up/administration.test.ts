@@ -1,0 +1,44 @@
+/** The commands that administer a Demand, with real sidecars and a real parent. */
+import { beforeAll, expect, test } from "vitest";
+import { runCli } from "../../support/running-folder.ts";
+import { type RunningOffice, startOffice } from "../../support/running-office.ts";
+
+let office: RunningOffice;
+beforeAll(async () => {
+  office = await startOffice();
+  return () => office.remove();
+});
+
+function run(command: string, ...args: readonly string[]): string {
+  return runCli([command, office.folder, ...args]).stdout;
+}
+
+const json = (command: string, ...args: readonly string[]) =>
+  JSON.parse(run(command, ...args, "--json"));
+
+test("items are sent with a kind, and are listed, counted and changed by it", async () => {
+  const { batch } = await office.send({ mails: { bounce: 3, reminder: 2 } });
+  run("send", "archive", "{}", "--kind", "letter");
+  expect(run("items", "--kind", "letter")).toMatch(/^1 item\n.*KIND.*\n.*archive +letter /);
+  const bounces = ["mails", "--kind", "bounce", "--batch", batch];
+  expect(json("discard", ...bounces, "--limit", "2")).toEqual({ changed: 2, problems: [] });
+  expect(json("redrive", ...bounces, "--dry-run")).toEqual({ matching: 1, problems: [] });
+});
+
+test("the cancel of a parent offers to cancel its batch, or does so", async () => {
+  const first = await office.send({ mails: { reminder: 2 } });
+  const second = await office.send({ mails: { reminder: 3 } });
+  expect(run("cancel", first.ticket)).toContain(`mails --batch ${first.batch} `);
+  expect(json("cancel", second.ticket, "--with-batches")).toMatchObject({
+    changed: 1,
+    batches: [{ demand: "mails", id: second.batch, changed: 3 }],
+  });
+  expect(json("cancel", "mails", "--batch", first.batch).changed).toBe(2);
+});
+
+test("status shows the pause of a command, which cannot lift that of a manifest", () => {
+  expect(json("pause", "mails")).toEqual({ hasChanged: true, problems: [] });
+  expect(run("status")).toMatch(/mails is paused by a call since .*spillway resume /);
+  expect(json("resume", "mails").hasChanged).toBe(true);
+  expect(runCli(["resume", office.folder, "archive"]).stderr).toContain("spec.paused");
+});
