@@ -1,19 +1,16 @@
 /** The commands `cancel`, `redrive`, `discard`, `pause`, `resume` and `lift-holds`. */
 import { type Command, Option } from "commander";
-import { changeTickets } from "../console/item-changes.ts";
-import { demandOfTicket } from "../console/item-views.ts";
-import { findQueues, queryQueues } from "../console/query-queues.ts";
+import { cancelParent, changeTickets } from "../console/item-changes.ts";
+import { demandOfTicket, readItem } from "../console/item-views.ts";
 import { type ConsoleSource, openSource } from "../console/source.ts";
-import { type ExitCode, formatFailure, parseCount, reportingErrors } from "../exit-code.ts";
+import { type ExitCode, parseCount, reportingErrors } from "../exit-code.ts";
 import type { HostEnvironment } from "../host-environment.ts";
 import {
   type BulkFilter,
   bulkItems,
   type BulkOutcome,
-  fetchPayloads,
-  InspectError,
+  type BulkRequest,
   liftHolds,
-  parseCheckpoint,
   setPaused,
 } from "../inspect/index.ts";
 import { addTargetOptions, takeTarget, type Target, withEndpoints } from "../target.ts";
@@ -155,85 +152,55 @@ async function changeMatching(change: Change, demand: string): Promise<Output> {
   return { body, lines, good: problems.length === 0 && !isFull };
 }
 
-/** Shows the progress on a terminal, in one line that it erases at the end. */
-async function bulk(
-  { target, host }: Change,
-  request: Parameters<typeof bulkItems>[1],
-  done: string,
-): Promise<BulkOutcome> {
-  const show = (text: string) => host.isTerminal && process.stdout.write(`\r\u001b[K${text}`);
-  try {
-    return await withEndpoints({ target, demand: request.demand }, host, (endpoints) =>
-      bulkItems(endpoints, request, (items) => show(`${done} ${itemsText(items)} so far`)),
-    );
-  } finally {
-    show("");
-  }
+function bulk({ target, host }: Change, request: BulkRequest, done: string): Promise<BulkOutcome> {
+  return withProgress(host, done, (onProgress) =>
+    withEndpoints({ target, demand: request.demand }, host, (endpoints) =>
+      bulkItems(endpoints, request, onProgress),
+    ),
+  );
 }
 
-async function changeTicket(change: Change, ticket: string): Promise<Output> {
-  const { action, flags, target, host } = change;
+/** Shows the progress on a terminal, in one line that it erases at the end. */
+function withProgress<T>(
+  { isTerminal }: HostEnvironment,
+  done: string,
+  act: (onProgress: (items: number) => void) => Promise<T>,
+): Promise<T> {
+  const show = (text: string) => isTerminal && process.stdout.write(`\r\u001b[K${text}`);
+  return act((items) => show(`${done} ${itemsText(items)} so far`)).finally(() => show(""));
+}
+
+async function changeTicket({ action, flags, target, host }: Change, ticket: string) {
+  const { done } = changes[action];
   const source = await openSource(target, host);
   try {
+    if (flags.withBatches) {
+      const body = await withProgress(host, done, (it) => cancelParent(source, ticket, it));
+      const title = `${done} ${itemsText(body.changed)}, counting the parent`;
+      return { body, lines: [title, ...body.problems], good: body.problems.length === 0 };
+    }
     // The checkpoint ends with the item, so it is read first.
-    const batches = action === "cancel" ? await openBatches(source, ticket, flags) : [];
+    const batches = action === "cancel" ? await awaitedBatches(source, ticket) : [];
     const request = { action: flags.restart ? "restart" : action, tickets: [ticket] } as const;
     const { changed, problems } = await changeTickets(source, request);
-    const lines = [`${changes[action].done} ${changed} of 1 item`, ...problems];
-    const outputs: Output[] = [];
-    // The parent goes first. Otherwise it would see its batches end, and go on.
-    for (const batch of batches) outputs.push(await cancelBatch(change, batch));
-    return {
-      body: { changed, problems, ...(batches[0] && { batches: outputs.map((it) => it.body) }) },
-      lines: [...lines, ...outputs.flatMap((it) => it.lines)],
-      good: changed === 1 && outputs.every((it) => it.good),
-    };
+    const offers = batches.map(
+      ({ demand, id }) =>
+        `Its batch goes on. spillway cancel ${argumentOf(target)} ${demand} --batch ${quoted(id)} cancels it.`,
+    );
+    const body = { changed, problems, ...(batches.length > 0 && { batches }) };
+    const lines = [`${done} ${changed} of 1 item`, ...problems, ...offers];
+    return { body, lines, good: changed === 1 };
   } finally {
     await source.close();
   }
 }
 
-interface BatchName {
-  readonly demand: string;
-  readonly id: string;
-}
-
-/** The batches whose end the item has not seen. */
-async function openBatches(
-  source: ConsoleSource,
-  ticket: string,
-  { withBatches }: ChangeFlags,
-): Promise<BatchName[]> {
-  const queues = await findQueues(source, demandOfTicket(ticket));
-  const { responses, silent } = await queryQueues(queues, (it) =>
-    fetchPayloads(it, ticket, "checkpoint"),
+/** The batches whose end the item has not seen. If it cannot be read, its cancel says why. */
+async function awaitedBatches(source: ConsoleSource, ticket: string) {
+  const item = await readItem(source, ticket).catch(() => undefined);
+  return (item?.checkpoint?.steps ?? []).flatMap((it) =>
+    it.type === "batch" && it.isAwaited ? { demand: it.demand, id: it.id } : [],
   );
-  if (responses.length === 0 && withBatches) {
-    const reasons = silent.map(({ pod, reason }) => `${pod}: ${reason}`).join("; ");
-    const text = `the batches of the item could not be read (${reasons})`;
-    throw new InspectError("UNKNOWN_ITEM", text, "Nothing was cancelled.");
-  }
-  const { steps = [] } = parseCheckpoint(Buffer.from(responses[0]?.checkpoint ?? "", "base64"));
-  return steps.flatMap((it) =>
-    it.type === "batch" && it.result === undefined ? { demand: it.demand, id: it.id } : [],
-  );
-}
-
-/** Cancels a batch if the flags ask for it. Otherwise, or if that fails, it names the command. */
-async function cancelBatch(change: Change, { demand, id }: BatchName): Promise<Output> {
-  const { flags, target } = change;
-  const command = `spillway cancel ${argumentOf(target)} ${demand} --batch ${quoted(id)}`;
-  const offer = `Its batch in ${demand} goes on. ${command} cancels it`;
-  if (!flags.withBatches) return { body: { demand, id }, lines: [offer], good: true };
-  const { items, problems } = await bulk(
-    change,
-    { demand, action: "cancel", filter: { batch: id } },
-    "cancelled",
-  ).catch((error: unknown) => ({ items: 0, problems: [formatFailure(error)] }));
-  const good = problems.length === 0;
-  const title = `cancelled ${itemsText(items)} of its batch in ${demand}`;
-  const lines = good ? [title] : [title, ...problems, offer];
-  return { body: { demand, id, changed: items, problems }, lines, good };
 }
 
 function argumentOf(target: Target): string {

@@ -29,10 +29,7 @@ test("the cancel of a parent offers to cancel its batch, or does so", async () =
   const first = await office.send({ mails: { reminder: 2 } });
   const second = await office.send({ mails: { reminder: 3 } });
   expect(run("cancel", first.ticket)).toContain(`mails --batch ${first.batch} `);
-  expect(json("cancel", second.ticket, "--with-batches")).toMatchObject({
-    changed: 1,
-    batches: [{ demand: "mails", id: second.batch, changed: 3 }],
-  });
+  expect(json("cancel", second.ticket, "--with-batches")).toEqual({ changed: 4, problems: [] });
   expect(json("cancel", "mails", "--batch", first.batch).changed).toBe(2);
 });
 
