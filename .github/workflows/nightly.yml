@@ -28,6 +28,7 @@ jobs:
           - pods-sessions
           - pods-three-nodes
           - postgres
+          - newsletter
           - python-servers
           - release
           - seeds

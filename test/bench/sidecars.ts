@@ -23,7 +23,7 @@ export interface SidecarsPlan {
   /** The address of the database, for Demands with durability Postgres. */
   readonly postgresUri?: string | undefined;
   /** The built checkout whose command runs. @default this one */
-  readonly checkout?: string;
+  readonly checkout?: string | undefined;
 }
 
 /** Running sidecars. `close` stops them and removes their folder. */

@@ -60,6 +60,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
     "npm run torture -- postgres --kills 20 --without-fence | grep 'its result was stored'",
     "POSTGRES_PROGRAMS=$NEWEST_POSTGRES/bin npm run test:programs -- postgres/ clients/contract",
   ],
+  newsletter: ["npm run torture -- newsletter", "npm run torture -- newsletter --postgres"],
   // This only checks that the benchmarks run. Their speed on a shared machine means little.
   benchmarks: [
     getKubernetes,

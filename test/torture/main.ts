@@ -1,6 +1,7 @@
 /** `npm run torture -- NAME --kills N`: faults on real processes; the last line has every count. */
 import { parseArgs } from "node:util";
 import { runCampaign } from "../linearizability/campaign.ts";
+import { tortureNewsletter } from "./newsletter.ts";
 import { runOperations } from "./operations.ts";
 import { torturePostgres } from "./postgres.ts";
 import { tortureSessions } from "./sessions.ts";
@@ -19,6 +20,8 @@ const { positionals, values } = parseArgs({
     relief: { type: "string", default: "3,5" },
     relays: { type: "string", default: "0" },
     seed: { type: "string", default: "1" },
+    readers: { type: "string", default: "300000" },
+    postgres: { type: "boolean", default: false },
     "own-pids": { type: "boolean", default: false },
     "without-fence": { type: "boolean", default: false },
   },
@@ -130,8 +133,22 @@ function postgres(): Promise<boolean> {
   });
 }
 
+async function newsletter(): Promise<boolean> {
+  const print = (line: string) => process.stdout.write(`${line}\n`);
+  const wrong = await tortureNewsletter({
+    readers: Number(values.readers),
+    kills: Number(values.kills ?? 20),
+    durability: values.postgres ? "Postgres" : "Replicated",
+    print,
+  });
+  for (const it of wrong.slice(0, 20)) print(`wrong: ${it}`);
+  print(`${wrong.length} wrong`);
+  return wrong.length === 0;
+}
+
 const tortures: Readonly<Record<string, () => Promise<boolean>>> = {
   linearizability,
+  newsletter,
   operations,
   postgres,
   sessions,
@@ -149,6 +166,7 @@ if (torture === undefined) {
       "                                          [--relays N]\n" +
       "       npm run torture -- streams [--kills N] [--seed N]\n" +
       "       npm run torture -- postgres [--kills N] [--seed N] [--without-fence]\n" +
+      "       npm run torture -- newsletter [--kills N] [--readers N] [--postgres]\n" +
       "       npm run torture -- operations [--count N] [--seed N]\n",
   );
   process.exit(2);

@@ -16,8 +16,9 @@
  * The part `replicated` compares the default, `Replicated`, on three pods with JetStream on three
  * servers and with BullMQ on one Redis, which has no replica. It also adds 50 items a second, where
  * the CPU time includes what the processes need when idle. The parts `faults` and `many` are in
- * replicated.ts. The part `python` compares the Python client with Celery, and `general` is
- * everything else. Their rows measure `Memory`, unless they name `Disk`.
+ * replicated.ts, and `batches` is in batches.ts. The part `python` compares the Python client with
+ * Celery, and `general` is everything else.
+ * Their rows measure `Memory`, unless they name `Disk`.
  * Not asked: several workers, real networks.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
@@ -26,6 +27,7 @@ import { askChild, nextMessage } from "../children.ts";
 import { withCpuTime } from "../cpu-time.ts";
 import { partsOf } from "../parts.ts";
 import { type BenchOutcome, type BenchRow, type BenchSize, ratio, summarise } from "../report.ts";
+import { measureBatches } from "./batches.ts";
 import { bullSystem } from "./bull.ts";
 import type { DepthFigures } from "./depth-process.ts";
 import { foreignSystems } from "./python.ts";
@@ -81,6 +83,7 @@ export const runBench = partsOf({
   replicated: runReplicated,
   faults: measureReplicated,
   many: measureManyDemands,
+  batches: measureBatches,
 });
 
 async function runPython(size: BenchSize, progress: (line: string) => void): Promise<BenchOutcome> {

@@ -60,6 +60,7 @@ export interface ReplicatedSidecars extends Sidecars {
 export async function startReplicatedSidecars(
   spawn: Spawn,
   count = 1,
+  checkout?: string,
 ): Promise<ReplicatedSidecars> {
   const names = ["web-a", "web-b", "web-c"];
   const [demand, capability] = manifestsOf(bytesContract);
@@ -67,7 +68,7 @@ export async function startReplicatedSidecars(
   demand.spec.queue = { maxItems: 20_000 };
   const demands = Array.from({ length: count }, (_, at) => (at === 0 ? name : `${name}-${at}`));
   const manifests = demands.map((it) => ({ ...demand, metadata: { name: it } }));
-  const plan = { programs: ["worker", ...names], manifests: [...manifests, capability] };
+  const plan = { programs: ["worker", ...names], manifests: [...manifests, capability], checkout };
   return { ...(await startSidecars(spawn, plan)), names, demands };
 }
 
