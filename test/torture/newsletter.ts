@@ -45,7 +45,9 @@ export async function tortureNewsletter(options: NewsletterOptions): Promise<str
   if (options.durability === "Postgres") {
     const server = await PostgresServer.start();
     stack.defer(() => server.remove());
-    writeFileSync(join(folder, "db.uri"), server.uriOf(await server.createDatabase("news")), { mode: 0o600 });
+    writeFileSync(join(folder, "db.uri"), server.uriOf(await server.createDatabase("news")), {
+      mode: 0o600,
+    });
     writeFileSync(join(folder, "apps.yaml"), "postgres: { uriFile: db.uri }\n", { flag: "a" });
   }
   const running = await startFolder(folder, port);
@@ -87,7 +89,8 @@ export function judgeOutbox(
   const [wrong, tickets] = [new Set<string>(), new Map<string, string>()];
   let [url, reports, mails] = ["", 0, 0];
   for (const line of lines) {
-    const [, to, link, ticket = ""] = /^To: (\S+) {2}Read (\S+) {2}Message-Id: (\S+)$/.exec(line) ?? [];
+    const [, to, link, ticket = ""] =
+      /^To: (\S+) {2}Read (\S+) {2}Message-Id: (\S+)$/.exec(line) ?? [];
     if (line.includes("Proof of")) {
       // The first page is added only after this step was saved.
       if (mails > 0) wrong.add("the saved step render has run again");

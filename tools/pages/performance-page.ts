@@ -24,14 +24,18 @@ const questions: Readonly<Record<string, string>> = {
     "A session read or written, beside caches in one process, an embedded database and servers.",
   transport: "A message on a peer connection, with mutual TLS, beside plain TCP and gRPC.",
   work: "An item from end to end, beside two queue servers. Lines with `Replicated` measure the default. Those that name no durability measure `Memory`.",
-  batches: "A batch with its parent beside a flow of BullMQ, a bulk cancel, and their cost to other items.",
+  batches:
+    "A batch with its parent beside a flow of BullMQ, a bulk cancel, and their cost to other items.",
   postgres:
     "How fast a queue in PostgreSQL drains, beside three others on the same server, and what ten million rows change.",
   console: "What an open console costs a busy sidecar.",
 };
 
 /** The reports that are parts of another benchmark. */
-const commands: Readonly<Record<string, string>> = { overload: "sessions overload scripts writes", batches: "work batches" };
+const commands: Readonly<Record<string, string>> = {
+  overload: "sessions overload scripts writes",
+  batches: "work batches",
+};
 
 /** Finds the report of a benchmark; undefined when none is saved. */
 export type FindReport = (name: string) => BenchReport | undefined;

@@ -40,7 +40,10 @@ function work(type: "children" | "parents"): void {
 }
 
 async function flow(count: number): Promise<number> {
-  const [flows, events] = [new FlowProducer({ connection }), new QueueEvents("parents", { connection })];
+  const [flows, events] = [
+    new FlowProducer({ connection }),
+    new QueueEvents("parents", { connection }),
+  ];
   await Promise.all([flows.waitUntilReady(), events.waitUntilReady()]);
   const child = { name: "child", queueName: "children", data: text };
   const tree = { name: "parent", queueName: "parents", children: Array(count).fill(child) };
@@ -77,11 +80,16 @@ function expectCount(count: number, wanted: number): void {
 async function run(command: Command): Promise<number> {
   switch (command.type) {
     case "batch":
-      return timeOf(async () => expectCount(await parents.addAndWait(command.count), command.count));
+      return timeOf(async () =>
+        expectCount(await parents.addAndWait(command.count), command.count),
+      );
     case "flow":
       return flow(command.count);
     case "fill":
-      await children.addMany(Array(command.count).fill(text), { kind: "wrong", delayMs: 3_600_000 });
+      await children.addMany(Array(command.count).fill(text), {
+        kind: "wrong",
+        delayMs: 3_600_000,
+      });
       return 0;
     case "cancel":
       return timeOf(async () =>
