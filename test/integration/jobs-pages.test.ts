@@ -68,7 +68,7 @@ for (const { ending, isAvailable, program } of languages) {
     afterAll(() => stack.disposeAsync());
 
     const run = async (name: string) =>
-      (await promisify(execFile)(program(), [`${name}.${ending}`], options)).stdout;
+      (await promisify(execFile)(program(), [`${name}.${ending}`], options)).stdout.trimEnd();
 
     test.each([
       ["trials", { email: "ann@example.com", trialMs: 200 }, "charged ann@example.com"],
