@@ -276,7 +276,7 @@ export class TestRuntime implements TestMode {
           "returns or for items that add items without end, or raise timeoutMs in `reset`.";
         throw new SdkError("TEST_TIMEOUT", message);
       }
-      // A function that waits for real I/O should have the processor. A call to the engine is faster.
+      // A function that waits for real I/O, and not for the engine, should have the processor.
       if (task && idle >= quietTurns) await sleep(1);
     }
   }

@@ -263,8 +263,7 @@ class Parent<Req> {
   #errorOf(refusal: Refusal): Error {
     const { code } = refusal;
     if (passingCodes.has(code)) return this.#wait();
-    const advice = code === "UNKNOWN_DEMAND" ? " The Demand must select the parent's pods." : "";
-    const message = `The batch "${this.#plan.name}" was refused. ${refusal.message}${advice}`;
+    const message = `The batch "${this.#plan.name}" was refused. ${refusal.message}`;
     if (finalCodes.has(code)) return this.#steps.reject(message, code);
     return new ItemError({ code, message });
   }

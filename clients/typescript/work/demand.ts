@@ -316,7 +316,7 @@ export class Demand<Req = unknown, Res = unknown> {
 
   /**
    * Cancels the open items that match a filter and existed when the call began. It works in slices,
-   * so the queue goes on. A filter with only a `batchId` also keeps further items out of that batch.
+   * so the queue goes on. A filter with only a `batchId` also seals that batch.
    * @param filter an empty one needs `all: true`.
    * @throws {ItemError} as `list` does. The slices before the error stay done.
    * @throws {SdkError} `INVALID_OPTION`, also for a field of the filter that is undefined.
@@ -327,8 +327,8 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   /**
-   * Runs the dead items of a filter again, from their checkpoints. With the state `delayed`, it runs
-   * the items that wait for a retry now. Otherwise it is like `cancelMany`.
+   * Runs the dead items of a filter again, from their checkpoints. With the state `delayed`, it
+   * runs the items that wait for a retry now. Otherwise it is like `cancelMany`.
    */
   async redriveMany(filter: ItemFilter, options: RedriveOptions = {}): Promise<RedriveResult> {
     return this.#track(this.#admin.change("redrive", filter, options));

@@ -14,7 +14,7 @@
  * so neither a `catch` nor a middleware can undo it. There are two ways to be interrupted:
  * - The item is *given back* to wake at a time. A sleep or a batch notes its time, and interrupts
  *   once no other call is active, so that concurrent branches get as far as they can. A closing
- *   worker interrupts at once. Either way the running steps are saved, and the earliest time counts.
+ *   worker interrupts at once. Either way running steps are saved, and the earliest time counts.
  * - The attempt is *stopped*, and saves nothing more: the program has made a mistake that no retry
  *   could repair, the queue has refused a save, or the lease has ended.
  */

@@ -21,8 +21,8 @@ export interface Task {
 
 /**
  * One call of the context. The function of a step returns `{ key, attempt }`, and a sleep has the
- * result null. A batch adds its tasks to the driver's own Demand, and has its counts as the result,
- * under the names of the TypeScript SDK.
+ * result null. A batch adds its tasks to the driver's own Demand, through the producer's
+ * socket. Its result is its counts, under the names of the TypeScript SDK.
  */
 export type TaskStep =
   | { readonly step: string }

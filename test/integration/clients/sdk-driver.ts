@@ -13,7 +13,7 @@ import type { Driver, DriverSetup, Ending, ItemOptions, Task, TaskStep } from ".
 export async function startSdkDriver(setup: DriverSetup): Promise<Driver> {
   const { name, concurrency, report } = setup;
   const [producer, worker] = [sidecarHost(setup.producerSocket), sidecarHost(setup.workerSocket)];
-  const children = worker.run(() => new Demand<Task>(name));
+  const children = producer.run(() => new Demand<Task>(name));
   const run = async (task: Task, context: WorkContext): Promise<unknown> => {
     const { ticket, attempt, holds, kind, batchId, traceparent } = context;
     const scheduledAt = context.scheduledAt?.toISOString();

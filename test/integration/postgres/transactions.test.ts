@@ -21,7 +21,7 @@ async function takeRows(): Promise<Json[]> {
   const { rows } = await server.poolOf("shop").query(
     `with gone as (delete from spillway.items returning *)
     select spillway.ticket('mails', id, secret) as ticket, convert_from(request, 'UTF8')::json as request,
-      priority, fairness_key, ordering_key, idempotency_key,
+      kind, max_attempts, priority, fairness_key, ordering_key, idempotency_key,
       round(date_part('epoch', ready_at - recorded_at) / 60) as delay_minutes,
       round(date_part('epoch', deadline_at - recorded_at) / 60) as deadline_minutes
     from gone order by id`,
@@ -93,12 +93,17 @@ skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
     const keys = { fairnessKey: "f", orderingKey: "o", idempotencyKey: "i" };
     const options = { ...keys, priority: 7, delayMs: 600_000, deadlineMs: 3_600_000 };
     const { id } = await mails.addInTransaction(client, [{ to: "é\\u0000" }], options);
+    const own = { kind: "mail", maxAttempts: 2 };
     const typed = new Demand({ name: "mails", request: DurationSchema, response: DurationSchema });
-    await typed.addInTransaction(client, { seconds: 3n }, { runAt: new Date(Date.now() + 60_000) });
+    await typed.addInTransaction(
+      client,
+      { seconds: 3n },
+      { ...own, runAt: new Date(Date.now() + 60_000) },
+    );
     await client.query("commit");
     expect(await takeRows()).toMatchObject([
       { ticket: id, request: [{ to: "é\\u0000" }], ...rowWithOptions },
-      { request: "3s", delay_minutes: 1 },
+      { request: "3s", delay_minutes: 1, kind: "mail", max_attempts: 2 },
     ]);
   });
 

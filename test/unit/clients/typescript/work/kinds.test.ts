@@ -1,7 +1,7 @@
 import { describe, expect, expectTypeOf, test } from "vitest";
 import {
   Capability,
-  Demand,
+  type Demand,
   type ItemHandle,
   type Kinds,
   RetryableError,
