@@ -102,6 +102,14 @@ async function brokenFolder(): Promise<FolderContent> {
     it.metadata.name = "headless";
     it.spec.queue = { dedicated: {} };
   });
+  const atWeb = (name: string): Change => {
+    return (it) => {
+      it.metadata.name = name;
+      it.spec.contract = { json: name };
+      it.spec.selector.matchLabels.app = "web";
+      if (it.kind === "Demand") it.spec.queue = { durability: "Memory" };
+    };
+  };
   const vanished = demandManifest(named("vanished"));
   const huge = tierManifest((it) => {
     named("huge")(it);
@@ -132,6 +140,9 @@ async function brokenFolder(): Promise<FolderContent> {
       "forgetful.yaml": stringify(demandManifest(forgetful)),
       "dropping.yaml": stringify(demandManifest(dropping)),
       "mistyped.yaml": stringify(capabilityManifest(mistyped)),
+      "unknown-kind.yaml": stringify(demandManifest(atWeb("unknown-kind"))),
+      "lacking.yaml": stringify(capabilityManifest(atWeb("unknown-kind"))),
+      "called-off.yaml": stringify(demandManifest(atWeb("called-off"))),
       "leaves.yaml": stringify(capabilityManifest(unused("leaves"))),
       "unshared.yaml": stringify(unshared),
       "oversized.yaml": stringify(oversized),
@@ -183,13 +194,26 @@ function truncateStore(): void {
   process.kill(pid, "SIGKILL");
 }
 
+function post(path: string, body: object) {
+  const { socketPath } = up.program("web-0").sidecar;
+  const headers = { "content-type": "application/json" };
+  return socketCall(socketPath, { method: "POST", path, headers, body: JSON.stringify(body) });
+}
+
+/** A worker gives every item back until the queue reports that, which takes a minute. */
+async function lackKind(): Promise<void> {
+  const { socketPath } = up.program("web-0").sidecar;
+  const path = "/v1/demands/unknown-kind";
+  while (!(await socketCall(socketPath, { path })).text.includes("unknownKinds")) {
+    const pulled = await post("/v1/capabilities/unknown-kind/pull", { wait: "2s" });
+    const [item] = (JSON.parse(pulled.text) as { items: { lease: string }[] }).items;
+    if (item === undefined) await post(`${path}/items`, {});
+    else await post(`/v1/leases/${item.lease}/release`, { unknownKind: true });
+  }
+}
+
 /** A worker answers with a wrong type, and gives up more items than are kept. */
 async function mistype(): Promise<void> {
-  const { socketPath } = up.program("web-0").sidecar;
-  const post = (path: string, body: object) => {
-    const headers = { "content-type": "application/json" };
-    return socketCall(socketPath, { method: "POST", path, headers, body: JSON.stringify(body) });
-  };
   for (let item = 0; item < 2; item++) {
     await post("/v1/demands/dropping/items", {});
     const pulled = await post("/v1/capabilities/mistyped/pull", { wait: "10s" });
@@ -265,6 +289,8 @@ beforeAll(async () => {
   await strand();
   up = new UpProcess({ ...places, sidecar, atEnd });
   await up.ready();
+  await lackKind();
+  await post("/v1/demands/called-off/pause", {});
   await vanish();
   await mistype();
   const mistaken = "apiVersion: spillway.dev/v1alpha1\nkind: Demandd\n";
@@ -281,7 +307,7 @@ beforeAll(async () => {
     // A stopped process does not notice that `up` has ended.
     atEnd(async () => void process.kill(pid, "SIGCONT"));
   }
-});
+}, 240_000);
 
 afterAll(async () => {
   for (const end of ends) await end();

@@ -128,10 +128,7 @@ const attempts: readonly Situation[] = [
     what: "No worker has the code for a kind, so its items come back again and again.",
     says: { status: ["KIND_UNKNOWN", "have no code for"], alert: "SpillwayKindUnknown" },
     next: "Release workers that have the kind, or run `spillway cancel -n NAMESPACE DEMAND --kind KIND`.",
-    reproducedBy: {
-      file: "test/unit/cli/inspect/work-status.jobs.test.ts",
-      test: "the kinds that workers lack are named once for all queues",
-    },
+    reproducedBy: "folder",
   },
   {
     name: "stalled-batch",
@@ -303,10 +300,17 @@ const resources: readonly Situation[] = [
   },
   {
     name: "halted",
-    what: "Somebody paused the Demand, with `spec.paused` or with a call.",
+    what: "Somebody paused the Demand: `spec.paused` is true.",
     says: { condition: "Ready=False Paused", status: ["DEMAND_PAUSED", "is paused"] },
-    next: "`spillway status` says which, and since when. Set `spec.paused` to false, or run `spillway resume -n NAMESPACE DEMAND`.",
+    next: "Set `spec.paused` to false to continue.",
     reproducedBy: "pods",
+  },
+  {
+    name: "called-off",
+    what: "A program, the console or `spillway pause` has paused the Demand. Its manifest does not show that.",
+    says: { status: ["DEMAND_PAUSED", "is paused by a call"] },
+    next: "`spillway status` says since when. Run `spillway resume -n NAMESPACE DEMAND` to continue.",
+    reproducedBy: "folder",
   },
   {
     name: "left-alone",
