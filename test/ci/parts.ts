@@ -45,6 +45,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
     simulate("sessions", 1_000),
     simulate("queues", 500),
     simulate("table", 500),
+    simulate("jobs", 500),
     ...["dedicated", "membership", "repeats", "work"].map((name) => simulate(name, 100)),
   ],
   tortures: [

@@ -1,4 +1,5 @@
 import { dedicatedBreaks } from "./breaks/dedicated-breaks.ts";
+import { jobsBreaks } from "./breaks/jobs-breaks.ts";
 import { membershipBreaks } from "./breaks/membership-breaks.ts";
 import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
 import { groupOfOneBreaks } from "./breaks/group-of-one-breaks.ts";
@@ -14,6 +15,10 @@ export const simulations = {
   dedicated: {
     breaks: dedicatedBreaks,
     load: async () => (await import("./replication/scenario.ts")).runDedicatedSimulation,
+  },
+  jobs: {
+    breaks: jobsBreaks,
+    load: async () => (await import("./jobs/scenario.ts")).runJobsSimulation,
   },
   membership: {
     breaks: membershipBreaks,

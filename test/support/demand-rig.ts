@@ -46,7 +46,9 @@ export function rigTickets(nodeId: string, incarnation: number): Tickets {
 type Kind = NonNullable<Parameters<typeof create<typeof ToDemandSchema>>[1]>["kind"];
 
 type WithoutCall<Input> = Input extends { readonly call: number } ? Omit<Input, "call"> : never;
-type CallInput = WithoutCall<DemandInput>;
+
+/** A call to a queue, without its number. */
+export type CallInput = WithoutCall<DemandInput>;
 
 /** A queue whose clock advances only in `elapse`. */
 export class DemandRig {

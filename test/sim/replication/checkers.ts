@@ -40,6 +40,8 @@ export interface Call {
 export class Promises {
   readonly jobs: Job[] = [];
   readonly counts = { adds: 0, runs: 0, interrupted: 0, longestAddMs: 0 };
+  /** How often the queue was lost. */
+  losses = 0;
   /** The longest wait that an add may have. */
   maxWaitMs = Infinity;
   /** Whether a worker may lose a lease. */
@@ -99,6 +101,7 @@ export class Promises {
   }
 
   queueLost(): void {
+    this.losses += 1;
     this.#firstJob = this.jobs.length;
     this.#lateGrants.clear();
   }

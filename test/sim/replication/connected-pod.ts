@@ -6,8 +6,10 @@ import {
   ToProviderSchema,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Member } from "../../../sidecar/terms/queue-term.ts";
+import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 import type { QueuePodEffect, QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import { decodePodMessage, encodePodMessage } from "../../../sidecar/work/wire/pod-codec.ts";
+import type { CallInput } from "../../support/demand-rig.ts";
 import { carried, type Dependencies, firstTimeNumber, periodMs } from "./dependencies.ts";
 import { SimProcess } from "./partitioned-network.ts";
 
@@ -39,7 +41,10 @@ export abstract class ConnectedPod extends SimProcess {
   abstract readonly hurtUntilMs: number;
   readonly #dependencies: Dependencies;
   readonly #channels = new Map<number, { readonly worker: ChannelEnd; readonly id: number }>();
+  readonly #replies = new Map<number, (reply: DemandReply) => void>();
   #lastChannelId = 0;
+  /** A subclass has the lower numbers for its own calls. */
+  #lastCall = 1_000_000;
 
   constructor(self: Member, dependencies: Dependencies) {
     super(self.nodeId, dependencies.world);
@@ -48,6 +53,13 @@ export abstract class ConnectedPod extends SimProcess {
   }
 
   abstract handle(input: QueuePodInput): void;
+
+  /** Makes a call at this pod's queue. */
+  call(input: CallInput, onReply?: (reply: DemandReply) => void): void {
+    const call = ++this.#lastCall;
+    if (onReply !== undefined) this.#replies.set(call, onReply);
+    this.handle({ ...input, call });
+  }
 
   /** A message from a worker. Undefined closes the channel. */
   receive(worker: ChannelEnd, id: number, message: ToDemand | undefined): void {
@@ -86,7 +98,7 @@ export abstract class ConnectedPod extends SimProcess {
     return 0;
   }
 
-  /** Performs the effects that send, or that tell of an outcome. It ignores the others. */
+  /** Performs the effects that send, reply, or tell of an outcome. It ignores the others. */
   protected carry(effect: QueuePodEffect, queueId: number | undefined): void {
     const { network, promises } = this.#dependencies;
     if (effect.type === "sendToPod") {
@@ -113,6 +125,9 @@ export abstract class ConnectedPod extends SimProcess {
       const { nowMs } = this.world;
       const { worker, id } = channel;
       network.send(this, worker.id, () => worker.receive(id, message, nowMs));
+    } else if (effect.type === "reply") {
+      this.#replies.get(effect.call)?.(effect.reply);
+      this.#replies.delete(effect.call);
     } else if (effect.type === "outcome") {
       promises.resultSent(effect.item.ticket, queueId);
     } else if (effect.type === "addedItemEnded") {

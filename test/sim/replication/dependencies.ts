@@ -1,10 +1,12 @@
 import { type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import type { WorkContract } from "../../../sidecar/contract/work-contract.ts";
 import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import type { PulledItem } from "../../../sidecar/work/provider/capability-events.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import type { CutNetwork } from "./partitioned-network.ts";
 import type { Promises } from "./checkers.ts";
+import type { SimWorker } from "./sim-worker.ts";
 
 /** What all processes of one run share. */
 export interface Dependencies {
@@ -28,6 +30,11 @@ export interface Dependencies {
   readonly standbys: "none" | "on" | "edited";
   /** How long one record of a fill takes to arrive. */
   readonly recordMs: number;
+  /** It runs the items that have a kind. Each worker adds itself to `workers`. */
+  readonly program?: {
+    readonly workers: SimWorker[];
+    run(worker: SimWorker, item: PulledItem): void;
+  };
 }
 
 /** No message of a fill takes longer, or the primary would take the pod for dead. */

@@ -29,6 +29,8 @@ const options = poolOptions({ concurrency: 3 });
 const error = { code: "SIM", message: "it failed", retryable: true, details: "" };
 
 export class SimWorker extends SimProcess implements ChannelEnd {
+  /** The last primary that was announced to it. */
+  primaryId: string | undefined;
   readonly #dependencies: Dependencies;
   readonly #ticker: Ticker<CapabilityInput, CapabilityEffect>;
   /** Without a presence the program sends heartbeats. */
@@ -52,6 +54,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     this.#presence = dependencies.random.chance(0.7) ? { presence: id } : {};
     this.#ticker.handle({ type: "presenceOpened", presence: id });
     this.#pull();
+    dependencies.program?.workers.push(this);
   }
 
   /** The pod has begun to stop. */
@@ -70,6 +73,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
   /** The primary of a term is announced. */
   learn(term: Term): void {
     const { primary } = term;
+    this.primaryId = primary.nodeId;
     const candidate = { ...primary, demand: demandName, desired: 10, max: 10, connected: 0, term };
     this.#ticker.handle({ type: "candidates", candidates: [candidate] });
   }
@@ -109,7 +113,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     } else if (effect.type === "leaseEnded" && this.#running.delete(effect.lease)) {
       this.world.note(() => `${this.id} loses a lease: ${effect.detail}`);
       this.#dependencies.promises.runEnded(effect.lease, "interrupted");
-      this.#act(effect.lease, { kind: "release", reason: "it was told to stop" });
+      this.act(effect.lease, { kind: "release", reason: "it was told to stop" });
     }
   }
 
@@ -131,7 +135,11 @@ export class SimWorker extends SimProcess implements ChannelEnd {
   }
 
   #work(item: PulledItem): void {
-    const { promises, random, world } = this.#dependencies;
+    const { program, promises, random, world } = this.#dependencies;
+    if (program !== undefined && item.kind !== undefined) {
+      program.run(this, item);
+      return;
+    }
     const { lease, request } = item;
     const number = ((request[0] ?? 0) << 8) + (request[1] ?? 0);
     const isScheduled = number >= firstTimeNumber;
@@ -142,7 +150,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     this.#running.add(lease);
     const beat = (): void => {
       if (!this.#running.has(lease)) return;
-      this.#act(lease, { kind: "heartbeat" });
+      this.act(lease, { kind: "heartbeat" });
       world.after(4_000, beat);
     };
     if (this.#presence.presence === undefined) world.after(4_000, beat);
@@ -155,13 +163,13 @@ export class SimWorker extends SimProcess implements ChannelEnd {
         kind === "fail"
           ? ({ kind, error } as const)
           : ({ kind, result: request.slice(0, 2) } as const);
-      this.#act(lease, action, (reply) => {
+      this.act(lease, action, (reply) => {
         promises.settled(job, item, reply.kind === "settled" ? kind : "refused");
       });
     });
   }
 
-  #act(lease: string, action: Settlement, onReply?: (reply: CapabilityReply) => void): void {
+  act(lease: string, action: Settlement, onReply?: (reply: CapabilityReply) => void): void {
     const call = ++this.#lastCall;
     if (onReply !== undefined) this.#replies.set(call, onReply);
     this.#ticker.handle({ type: "leaseAction", call, lease, action });

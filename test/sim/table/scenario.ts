@@ -34,46 +34,52 @@ export function runTableSimulation(seed: number): SimResult<TableRun["counts"]> 
   return { seed, events: run.world.eventCount, facts: run.counts, violation };
 }
 
-class TableRun {
-  readonly world = new World();
+export class TableRun {
+  readonly world: World;
   readonly counts = { adds: 0, faults: 0, terms: 0, cancels: 0 };
-  readonly #dependencies: TableDependencies;
+  readonly dependencies: TableDependencies;
   readonly #pods: TablePod[] = [];
   readonly #workers: SimWorker[];
   #term: Term | undefined;
 
-  constructor(seed: number) {
+  /** @param jobs the parts of the simulation `jobs`, which adds its own items. */
+  constructor(seed: number, jobs?: Pick<TableDependencies, "world" | "options" | "program">) {
+    this.world = jobs?.world ?? new World();
     const { world } = this;
     const random = new SeededRandom(seed);
-    const [isCalm, hasManyLanes] = [seed % 5 === 0, seed % 100 === 7];
-    const options = queueOptions({
-      retry: { maxAttempts: 1_000, backoff: { maxMs: 3_000 } },
-      // Such a window has room for a few items, so it sheds them all the time.
-      ...(seed % 3 === 0 && { queue: { maxBytes: 1_024 } }),
-      ...(random.chance(0.5) && { maxRunning: { demand: 4 } }),
-      ...(random.chance(0.3) &&
-        !hasManyLanes && { rateLimit: { demand: { perSecond: 2, burst: 3 } } }),
-    });
+    const [isCalm, hasManyLanes] = [seed % 5 === 0 && !jobs, seed % 100 === 7 && !jobs];
+    const options =
+      jobs?.options ??
+      queueOptions({
+        retry: { maxAttempts: 1_000, backoff: { maxMs: 3_000 } },
+        // Such a window has room for a few items, so it sheds them all the time.
+        ...(seed % 3 === 0 && { queue: { maxBytes: 1_024 } }),
+        ...(random.chance(0.5) && { maxRunning: { demand: 4 } }),
+        ...(random.chance(0.3) &&
+          !hasManyLanes && { rateLimit: { demand: { perSecond: 2, burst: 3 } } }),
+      });
     const promises = new Promises(world, options);
     promises.mayInterrupt = promises.mayCountLapses = !isCalm;
-    this.#dependencies = {
+    this.dependencies = {
       ...{ world, random, promises, options, table: new TableModel(world) },
       network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
       gatherMs: random.pick([0, 2, 20]),
       ...{ requestBytes: 200, isEncoded: seed % 32 === 1, watchesLate: true, isCrowded: false },
       ...{ slice: { records: undefined, ms: 0 }, standbys: "none", recordMs: 0 },
+      program: jobs?.program,
       announce: (term) => this.#announce(term),
     };
-    this.#workers = ["worker-1", "worker-2"].map((id) => new SimWorker(id, this.#dependencies));
-    for (const worker of this.#workers) this.#dependencies.network.add(worker);
+    this.#workers = ["worker-1", "worker-2"].map((id) => new SimWorker(id, this.dependencies));
+    for (const worker of this.#workers) this.dependencies.network.add(worker);
     for (let count = random.integer(isCalm ? 2 : 1, 3); count > 0; count--) this.#startPod();
     for (let lane = 0; hasManyLanes && lane < 600; lane++) this.#add(`tenant-${lane}`);
-    this.#repeat(random.pick([500, 2_000]), () => this.#add(random.pick(["", "", "x", "y"])));
+    if (!jobs)
+      this.#repeat(random.pick([500, 2_000]), () => this.#add(random.pick(["", "", "x", "y"])));
     this.#repeat(15_000, () => (isCalm ? this.#replace() : this.#hurt()));
   }
 
   toEnd(): void {
-    const { world, promises, table } = this.#dependencies;
+    const { world, promises, table } = this.dependencies;
     world.run(busyUntilMs, () => false);
     const missing = () =>
       promises.missing() ??
@@ -85,12 +91,12 @@ class TableRun {
     if (violation !== undefined) throw violation;
   }
 
-  get #alive(): TablePod[] {
+  get alive(): TablePod[] {
     return this.#pods.filter(({ isAlive }) => isAlive);
   }
 
   #repeat(maxGapMs: number, act: () => void): void {
-    this.world.after(this.#dependencies.random.integer(1, maxGapMs), () => {
+    this.world.after(this.dependencies.random.integer(1, maxGapMs), () => {
       if (this.world.nowMs >= busyUntilMs) return;
       act();
       this.#repeat(maxGapMs, act);
@@ -99,9 +105,9 @@ class TableRun {
 
   #startPod(): void {
     const self = { nodeId: `pod-${this.#pods.length}`, incarnation: 1 };
-    const pod = new TablePod(self, this.#dependencies);
+    const pod = new TablePod(self, this.dependencies);
     this.#pods.push(pod);
-    this.#dependencies.network.add(pod);
+    this.dependencies.network.add(pod);
   }
 
   #announce(term: Term): void {
@@ -110,17 +116,17 @@ class TableRun {
     this.counts.terms += 1;
     this.world.note(() => `${term.primary.nodeId} has the term ${term.number}`);
     for (const worker of this.#workers) {
-      const delayMs = this.#dependencies.random.integer(1, 500);
+      const delayMs = this.dependencies.random.integer(1, 500);
       this.world.after(delayMs, () => worker.learn(this.#term ?? term));
     }
   }
 
   /** One transaction. Some of the items wait for an hour, and are cancelled or expire before. */
   #add(key: string): void {
-    const { random, promises, table, world } = this.#dependencies;
+    const { random, promises, table, world } = this.dependencies;
     const orderingKey = random.chance(0.6) ? random.pick(["a", "b", "c", "d", "e"]) : undefined;
     const job = promises.newJob({ orderingKey, idempotencyKey: undefined, producerId: undefined });
-    const request = new Uint8Array(this.#dependencies.requestBytes);
+    const request = new Uint8Array(this.dependencies.requestBytes);
     request.set([job.number >> 8, job.number]);
     const fate = random.chance(0.1) ? random.pick(["cancel", "expire"]) : "run";
     const delayMs = fate === "run" ? random.pick([0, 0, 0, 0, 500, 3_000]) : hourMs;
@@ -132,7 +138,7 @@ class TableRun {
       row.commit();
       this.counts.adds += 1;
       world.note(() => `job ${job.number} is the row ${row.id}, with the key ${orderingKey}`);
-      const pod = fate === "run" && random.chance(0.4) ? this.#alive[0] : undefined;
+      const pod = fate === "run" && random.chance(0.4) ? this.alive[0] : undefined;
       const added = { kind: "added", ticket: row.ticket, sequence: 0, state: "ready" } as const;
       promises.addEnded(promises.addBegan(job, pod ?? application), {
         ...added,
@@ -146,16 +152,17 @@ class TableRun {
 
   /** A cancellation is repeated until it is committed. */
   #visit(id: number, cancels: boolean): void {
-    const { random, table } = this.#dependencies;
+    const { random, table } = this.dependencies;
     this.world.after(random.integer(1, 2_000), () => {
-      for (const pod of this.#alive) pod.run(() => pod.visit(id, cancels));
+      const cancel = (sequence: number) => ({ type: "cancel", sequence }) as const;
+      for (const pod of this.alive) pod.run(() => pod.visit(id, cancels ? cancel : undefined));
       if (cancels && table.stateOf(id) === "cancelled") this.counts.cancels += 1;
       else if (cancels) this.#visit(id, cancels);
     });
   }
 
   get #primary(): TablePod | undefined {
-    return this.#alive.find(({ id }) => id === this.#term?.primary.nodeId) ?? this.#alive[0];
+    return this.alive.find(({ id }) => id === this.#term?.primary.nodeId) ?? this.alive[0];
   }
 
   #replace(): void {
@@ -167,7 +174,7 @@ class TableRun {
   }
 
   #hurt(): void {
-    const { random, network, table, world } = this.#dependencies;
+    const { random, network, table, world } = this.dependencies;
     const [pod, forMs] = [this.#primary, random.pick([500, 4_000, 7_000, 13_000, 40_000])];
     const cut = (isCut: (from: string, to: string) => boolean) => () =>
       network.cut(isCut, world.nowMs + forMs);
@@ -180,7 +187,7 @@ class TableRun {
     const faults = {
       "is replaced": () => this.#replace(),
       "is killed": kill(pod === undefined ? [] : [pod]),
-      "is killed with all others": kill(this.#alive),
+      "is killed with all others": kill(this.alive),
       freezes: () => pod?.freeze(forMs),
       "is not heard by the database": cut((from, to) => from === pod?.id && to === databaseId),
       "does not hear the database": cut((from, to) => from === databaseId && to === pod?.id),

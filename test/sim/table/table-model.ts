@@ -3,7 +3,9 @@
  * sidecar/work/postgres/sql/, and is one transaction. Rows go through the sidecar's own conversion.
  */
 import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Member } from "../../../sidecar/terms/queue-term.ts";
+import { unknownBatch } from "../../../sidecar/work/items/batches.ts";
 import { rowOf, RowTickets } from "../../../sidecar/work/postgres/rows.ts";
 import {
   type EndedStatement,
@@ -30,6 +32,8 @@ export interface NewRow {
   readonly orderingKey?: string | undefined;
   readonly delayMs?: number | undefined;
   readonly deadlineMs?: number | undefined;
+  readonly kind?: string | undefined;
+  readonly batch?: string | undefined;
 }
 
 interface StoredRow extends NewRow, RowName {
@@ -44,10 +48,12 @@ interface StoredRow extends NewRow, RowName {
 }
 
 const secret = Buffer.alloc(8, 7);
+const endStates = ["done", "dead", "cancelled", "expired"] as const;
 const waitingStates = ["ready", "delayed", "blocked"];
 
 const isOpen = ({ state }: StoredRow): boolean => state === "leased" || isWaiting({ state });
 const isWaiting = ({ state }: Pick<StoredRow, "state">): boolean => waitingStates.includes(state);
+const isDead = ({ state }: StoredRow): boolean => state === "dead";
 const laneOf = ({ priority, key, fromUs }: Lane): Lane => ({ priority, key, fromUs });
 
 export class TableModel {
@@ -57,6 +63,7 @@ export class TableModel {
   /** The same rows, while they are open. */
   readonly #open = new Set<StoredRow>();
   readonly #states = new Map<number, StateChange & { readonly atMs: number }>();
+  readonly #batches = new Map<string, Batch>();
   #lastId = 0;
   #serverStart = 0;
   #term: { number: number; primary: Member; expiresAtMs: number; serverStart: number } | undefined;
@@ -88,6 +95,34 @@ export class TableModel {
 
   stateOf(id: number): Row["state"] | undefined {
     return this.#rows.get(id)?.state;
+  }
+
+  /** A page and a look are one statement each. The rows say whether a child is open. */
+  batch({ id, page }: BatchCall): Batch {
+    const batch = this.#batches.get(id) ?? { ...unknownBatch };
+    if (page?.number === batch.pages && !batch.isSealed) {
+      for (const { request, kind, delayMs = 0n, deadlineMs = Infinity } of page.items) {
+        const times = { delayMs: Number(delayMs), deadlineMs: Number(deadlineMs) };
+        this.insert({ request, priority: 4, key: "", kind, batch: id, ...times }).commit();
+      }
+      const [pages, added] = [batch.pages + 1, batch.added + page.items.length];
+      Object.assign(batch, { isKnown: true, pages, added, cursor: page.next });
+      batch.isSealed = page.next === undefined;
+      this.#batches.set(id, batch);
+    }
+    return { ...batch, open: this.find({ batch: id }, true).length };
+  }
+
+  cancelBatch(id: string): void {
+    const batch = this.#batches.get(id) ?? { ...unknownBatch, isKnown: true };
+    if (batch.isSealed && this.find({ batch: id }, true).length === 0) return;
+    this.#batches.set(id, { ...batch, isSealed: true, wasCancelled: true });
+  }
+
+  /** The open or the dead rows that have these labels. */
+  find({ kind, batch }: Pick<NewRow, "kind" | "batch">, wantsOpen: boolean): RowName[] {
+    const rows = wantsOpen ? [...this.#open] : [...this.#rows.values()].filter(isDead);
+    return rows.filter((it) => (kind ?? it.kind) === it.kind && (batch ?? it.batch) === it.batch);
   }
 
   restart(): void {
@@ -201,7 +236,9 @@ export class TableModel {
       this.insert({ request, priority, key: "" }, { id, ticket }).commit();
     }
     const row = this.#rows.get(id);
-    if (row === undefined || record === undefined) throw new Error(`the row ${id} is gone`);
+    if (row === undefined) throw new Error(`the row ${id} is gone`);
+    this.#countEnd(row, -1);
+    if (record === undefined) return this.#discard(row);
     Object.assign(row, { state: record.state, sequence, recordedAtMs: nowMs });
     row.stateAtMs = nowMs + (record.state === "delayed" ? record.readyInMs : 0);
     row.record = itemCodec.encode(record);
@@ -209,7 +246,22 @@ export class TableModel {
     if (isRedriven) row.position = ++this.#lastId;
     if (isOpen(row)) this.#open.add(row);
     else this.#open.delete(row);
+    this.#countEnd(row, 1);
     return isRedriven || !isOpen(row) ? row.orderingKey : undefined;
+  }
+
+  /** The row may have died since the last write, and its batch counts it as dead. */
+  #discard(row: StoredRow): string | undefined {
+    row.state = "dead";
+    this.#countEnd(row, 1);
+    this.#rows.delete(row.id);
+    return this.#open.delete(row) ? row.orderingKey : undefined;
+  }
+
+  /** The counts of a batch change in the primary's write. */
+  #countEnd({ batch: id = "", state }: StoredRow, change: 1 | -1): void {
+    const [batch, end] = [this.#batches.get(id), endStates.find((it) => it === state)];
+    if (batch !== undefined && end !== undefined) batch[end] += change;
   }
 
   #survey(cursors: Statement<"survey">["cursors"]): ResultOf<"survey"> {
@@ -259,7 +311,7 @@ export class TableModel {
       due_in_ms: state === "delayed" ? row.stateAtMs - recordedAtMs : null,
       deadline_in_ms: deadlineAtMs === Infinity ? null : deadlineAtMs - recordedAtMs,
       ...{ run_at_ms: null, contract_tag: 0, idempotency_key: null, traceparent: null },
-      ...{ kind: null, batch: null, max_attempts: null },
+      ...{ kind: row.kind ?? null, batch: row.batch ?? null, max_attempts: null },
       sequence: row.sequence ?? null,
       ordering_key: row.orderingKey ?? null,
       request: Buffer.from(row.request),

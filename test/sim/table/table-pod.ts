@@ -12,6 +12,7 @@ import {
   WindowPod,
   windowOptions,
 } from "../../../sidecar/work/window/index.ts";
+import type { CallInput } from "../../support/demand-rig.ts";
 import { ConnectedPod, skewedSchedule } from "../replication/connected-pod.ts";
 import { contract, demandName, type Dependencies } from "../replication/dependencies.ts";
 import { Ticker } from "../replication/ticker.ts";
@@ -77,13 +78,12 @@ export class TablePod extends ConnectedPod {
     this.#dependencies.network.reset(this, noticeMs);
   }
 
-  /** Visits a row as a call does, and may cancel its item. Only a primary does anything. */
-  visit(id: number, cancels: boolean): void {
+  /** Visits a row as a call does, and may change its item. Only a primary does anything. */
+  visit(id: number, change?: (sequence: number) => CallInput): void {
     const { queue } = this.engine;
     const visit = ++this.#lastNumber;
     this.#visits.set(visit, (sequence) => {
-      if (cancels && this.engine.queue === queue)
-        this.handle({ type: "cancel", call: visit, sequence });
+      if (change !== undefined && this.engine.queue === queue) this.call(change(sequence));
     });
     this.handle({ type: "visit", visit, ids: [id] });
   }

@@ -1,0 +1,158 @@
+/** How programs and administrators reach each sort of queue. */
+import type { BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Bulk, DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
+import type { CallInput } from "../../support/demand-rig.ts";
+import { ConnectedPod } from "../replication/connected-pod.ts";
+import type { Dependencies } from "../replication/dependencies.ts";
+import type { SimDemand } from "../replication/sim-demand.ts";
+import { SimPod } from "../replication/sim-pod.ts";
+import type { SimWorker } from "../replication/sim-worker.ts";
+import type { TableRun } from "../table/scenario.ts";
+import { databaseId } from "../table/table-pod.ts";
+import { Violation } from "../work/observed.ts";
+import type { BatchCalls } from "./attempt.ts";
+import { type Member, requestOf } from "./families.ts";
+
+const timeoutMs = 3_000;
+
+type Respond = (reply?: DemandReply) => void;
+
+export interface JobsQueue extends BatchCalls {
+  readonly counts: { readonly faults: number };
+  /** It tries until the queue has the parent. */
+  add(parent: Member): void;
+  /** This call and the next may be lost. */
+  bulk(from: SimWorker, bulk: Bulk): void;
+  setPaused(from: SimWorker, isPaused: boolean): void;
+}
+
+export class ReplicatedQueue implements JobsQueue {
+  readonly #dependencies: Dependencies;
+  readonly #demand: Pick<SimDemand, "staying"> & Pick<JobsQueue, "counts">;
+
+  constructor(
+    dependencies: Dependencies,
+    demand: Pick<SimDemand, "staying"> & Pick<JobsQueue, "counts">,
+  ) {
+    this.#dependencies = dependencies;
+    this.#demand = demand;
+  }
+
+  get counts(): JobsQueue["counts"] {
+    return this.#demand.counts;
+  }
+
+  add(parent: Member): void {
+    const { random, world } = this.#dependencies;
+    const again = world.after(timeoutMs, () => this.add(parent));
+    const pods = this.#demand.staying();
+    if (pods.length === 0) return;
+    const pod = random.pick(pods);
+    const idempotencyKey = `parent-${parent.number}`;
+    const options = { kind: parent.fate, idempotencyKey, withoutOutcome: true };
+    const input = { type: "add", request: requestOf(parent), options } as const;
+    pod.run(() => pod.call(input, ({ kind }) => kind === "added" && again()));
+  }
+
+  batch(from: SimWorker, batch: BatchCall, respond: Respond): void {
+    const input = { type: "batch", batch, contractTag: 0 } as const;
+    callPrimary(this.#dependencies, from, input, respond);
+  }
+
+  bulk(from: SimWorker, bulk: Bulk): void {
+    callPrimary(this.#dependencies, from, { type: "bulk", bulk });
+  }
+
+  setPaused(from: SimWorker, isPaused: boolean): void {
+    callPrimary(this.#dependencies, from, { type: "setPaused", isPaused });
+  }
+}
+
+export class TableQueue implements JobsQueue {
+  readonly #run: TableRun;
+
+  constructor(run: TableRun) {
+    this.#run = run;
+  }
+
+  get counts(): JobsQueue["counts"] {
+    return this.#run.counts;
+  }
+
+  add(parent: Member): void {
+    const row = { request: requestOf(parent), priority: 4, key: "", kind: parent.fate };
+    this.#run.dependencies.table.insert(row).commit();
+  }
+
+  batch(from: SimWorker, call: BatchCall, respond: Respond): void {
+    const { network, table, world } = this.#run.dependencies;
+    const once = withTimeout(from, respond);
+    world.after(network.delayMs(), () => {
+      if (network.isCut(from.id, databaseId)) return;
+      const batch = table.batch(call);
+      world.after(network.delayMs(), () => once({ kind: "batch", batch }));
+    });
+  }
+
+  /** The primary visits the rows that the filter finds, and its queue tests them again. */
+  bulk(_: SimWorker, bulk: Bulk): void {
+    const { table } = this.#run.dependencies;
+    const { action, filter } = bulk;
+    if (action === "cancel" && filter.batch !== undefined) table.cancelBatch(filter.batch);
+    for (const { id, ticket } of table.find(filter, action === "cancel")) {
+      const input = {
+        type: "bulk",
+        bulk: { action, filter: { ...filter, tickets: [ticket] } },
+      } as const;
+      for (const pod of this.#run.alive) pod.run(() => pod.visit(id, () => input));
+    }
+  }
+
+  setPaused(from: SimWorker, isPaused: boolean): void {
+    callPrimary(this.#run.dependencies, from, { type: "setPaused", isPaused });
+  }
+}
+
+/** Calls the pod that the worker takes for the primary, which may have been deposed. */
+function callPrimary(
+  dependencies: Dependencies,
+  from: SimWorker,
+  input: CallInput,
+  respond?: Respond,
+): void {
+  const { network } = dependencies;
+  const once = respond && withTimeout(from, respond);
+  if (from.primaryId === undefined) return;
+  network.send(from, from.primaryId, (pod) => {
+    if (!(pod instanceof ConnectedPod)) return;
+    pod.call(input, (reply) => {
+      const hasAdded = input.type === "batch" && input.batch.page && reply.kind === "batch";
+      const hasRedriven = reply.kind === "slice" && reply.slice.counts.dead > 0;
+      if ((hasAdded || hasRedriven) && pod instanceof SimPod) checkShares(pod, dependencies);
+      if (once !== undefined) network.send(pod, from.id, () => once(reply));
+    });
+  });
+}
+
+function withTimeout({ world }: SimWorker, respond: Respond): Respond {
+  let hasEnded = false;
+  const once: Respond = (reply) => {
+    if (hasEnded) return;
+    hasEnded = true;
+    cancel();
+    respond(reply);
+  };
+  const cancel = world.after(timeoutMs, once);
+  return once;
+}
+
+function checkShares({ engine }: SimPod, { options }: Dependencies): void {
+  const { maxItems } = options.queue;
+  if (maxItems > 100) return;
+  const { items = [] } = engine.queue?.list({}, { limit: Infinity, after: 0 }, 0) ?? {};
+  const open = items.filter(({ batch, outcome }) => batch !== undefined && outcome === undefined);
+  for (const [level, { length }] of Map.groupBy(open, ({ batch }) => Number(batch?.[0]))) {
+    if (length > Math.max(1, maxItems / 2 ** level))
+      throw new Violation("shares", `level ${level} has ${length} of ${maxItems} items`);
+  }
+}
