@@ -322,7 +322,7 @@ export class RigProvider {
   }
 
   /** Gives the item of the last delivery back. */
-  sleep(delayMs: number, cause = ReleaseCause.SLEEP): RigSettled {
+  sleep(delayMs: number, cause: ReleaseCause = ReleaseCause.SLEEP): RigSettled {
     const value = { lease: this.lease(), delayMs, cause };
     return settledIn(this.send({ case: "release", value }), this.channel);
   }

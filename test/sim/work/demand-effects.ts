@@ -1,7 +1,8 @@
 /** What the effects of a queue's turn say: which outcome and which word came of which input. */
 import type { Lease, SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { BulkSlice } from "../../../sidecar/work/queue/demand-events.ts";
 import type { QueuePodEffect, QueuePodInput } from "../../../sidecar/work/replication/index.ts";
-import type { DeadTaken, DemandTurn } from "./observed.ts";
+import type { DemandTurn } from "./observed.ts";
 
 /** An outcome effect and its place among the effects. */
 export interface CausedOutcome {
@@ -33,19 +34,28 @@ export function saidLease(link: number, lease: Lease): SaidLease {
   return { link, sequence: Number(lease.sequence), delivery: lease.delivery };
 }
 
+/** The dead items that a call has redriven or discarded. */
+export interface DeadTaken {
+  readonly action: string;
+  readonly sequences: readonly number[];
+}
+
+/** The reply of a bulk call has only counts, so the watched queue notes its items here. */
+export const takenBySlice = new WeakMap<BulkSlice, DeadTaken>();
+
 /** The dead items of the call that this effect replies to. Undefined for any other call. */
-export function deadTaken(effect: QueuePodEffect, turn: DemandTurn): DeadTaken | undefined {
+export function deadTaken(effect: QueuePodEffect): DeadTaken | undefined {
   if (effect.type !== "reply") return undefined;
   const { reply } = effect;
   if (reply.kind === "redriven") return { action: "redrive", sequences: [reply.sequence] };
-  return reply.kind === "slice" ? turn.takenInBulk.get(effect.call) : undefined;
+  return reply.kind === "slice" ? takenBySlice.get(reply.slice) : undefined;
 }
 
 /** Items whose next run an input began. */
-export function redrivenBy(input: QueuePodInput, turn: DemandTurn): readonly number[] {
+export function redrivenBy(input: QueuePodInput, { effects }: DemandTurn): readonly number[] {
   if (input.type !== "redrive" && input.type !== "bulk") return [];
-  const answer = turn.effects.find((it) => it.type === "reply" && it.call === input.call);
-  const taken = answer && deadTaken(answer, turn);
+  const answer = effects.find((effect) => effect.type === "reply" && effect.call === input.call);
+  const taken = answer && deadTaken(answer);
   return taken?.action === "redrive" ? taken.sequences : [];
 }
 

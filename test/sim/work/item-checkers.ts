@@ -22,9 +22,9 @@ export class OneOutcome implements Watcher {
 
   afterDemand(demand: ObservedDemand, turn: DemandTurn): void {
     const ended = this.#endedOf(demand);
-    const taken = new Set(turn.effects.flatMap((it) => deadTaken(it, turn)?.sequences ?? []));
+    const taken = new Set(turn.effects.flatMap((effect) => deadTaken(effect)?.sequences ?? []));
     for (const effect of turn.effects) {
-      const dead = deadTaken(effect, turn);
+      const dead = deadTaken(effect);
       if (dead?.action === "redrive") this.#redriven(demand, dead.sequences);
       if (effect.type === "reply" && effect.reply.kind === "added" && effect.reply.created) {
         this.#openOf(demand).add(effect.reply.sequence);

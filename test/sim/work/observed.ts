@@ -47,14 +47,6 @@ export interface DemandTurn {
    * n-th input. So each outcome has one cause.
    */
   readonly recorded: readonly number[];
-  /** The reply of a bulk call has only counts, so this has its items, by the call. */
-  readonly takenInBulk: ReadonlyMap<number, DeadTaken>;
-}
-
-/** The dead items that a call has redriven or discarded. */
-export interface DeadTaken {
-  readonly action: string;
-  readonly sequences: readonly number[];
 }
 
 /** One turn of a pool. */

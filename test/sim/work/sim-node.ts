@@ -12,6 +12,7 @@ import type {
 import type { CapabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
 import { CapabilityPool } from "../../../sidecar/work/provider/capability-pool.ts";
 import type {
+  DemandInput,
   DemandEffect,
   DemandReply,
   WorkPeer,
@@ -30,7 +31,8 @@ import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { SimDisk } from "../replication/sim-disk.ts";
 import type { World } from "../world.ts";
 import type { SessionEnd, SimSession } from "../network.ts";
-import type { DeadTaken, ObservedCapability, ObservedDemand, Watcher } from "./observed.ts";
+import { type DeadTaken, takenBySlice } from "./demand-effects.ts";
+import type { ObservedCapability, ObservedDemand, Watcher } from "./observed.ts";
 import { SimPump, type TurnHabits } from "./sim-pump.ts";
 
 /**
@@ -61,11 +63,29 @@ export interface DemandSpec {
 
 /** Shows its effects before the pod holds them back. */
 class WatchedQueue extends DemandQueue {
-  onEffect: (effect: DemandEffect) => void = () => undefined;
+  onEffect: ((effect: DemandEffect) => void) | undefined;
+  /** By the bulk calls of this tick. */
+  readonly #taken = new Map<number, DeadTaken>();
+
+  override take(input: DemandInput, nowMs: number): void {
+    const page = { limit: Infinity, after: 0 };
+    const dead = input.type === "bulk" ? this.list({ state: "dead" }, page, nowMs).items : [];
+    super.take(input, nowMs);
+    if (input.type !== "bulk") return;
+    const sequences = dead.map((it) => it.sequence).filter((it) => this.item(it)?.state !== "dead");
+    this.#taken.set(input.call, { action: input.bulk.action, sequences });
+  }
 
   override finish(nowMs: number): DemandEffect[] {
     const effects = super.finish(nowMs);
-    for (const effect of effects) this.onEffect(effect);
+    for (const effect of effects) {
+      if (effect.type === "reply" && effect.reply.kind === "slice") {
+        const taken = this.#taken.get(effect.call);
+        if (taken !== undefined) takenBySlice.set(effect.reply.slice, taken);
+      }
+      this.onEffect?.(effect);
+    }
+    this.#taken.clear();
     return effects;
   }
 }
@@ -328,18 +348,11 @@ export class SimNode {
     const watchers = this.#watchers;
     let recorded: number[] = [];
     let hasStarted = false;
-    const takenInBulk = new Map<number, DeadTaken>();
-    let deadBefore: number[] = [];
-    const dead = (): number[] => {
-      const page = observed.queue.list({ state: "dead" }, { limit: Infinity, after: 0 }, 0);
-      return page.items.map(({ sequence }) => sequence);
-    };
     return new SimPump(observed.pod, {
       ...this.#pumpComponents(),
       name: observed.id,
       gathered: ["add", "message", "replicaWritten"],
       beforeTake: (input) => {
-        if (input.type === "bulk") deadBefore = dead();
         for (const watcher of watchers) watcher.beforeTake?.(observed, input);
       },
       afterTake: (input) => {
@@ -347,14 +360,10 @@ export class SimNode {
         hasStarted = true;
         recorded.push(observed.queue.lastOutcome());
         if (input === undefined) return;
-        if (input.type === "bulk") {
-          const sequences = [...new Set(deadBefore).difference(new Set(dead()))];
-          takenInBulk.set(input.call, { action: input.bulk.action, sequences });
-        }
         for (const watcher of watchers) watcher.afterTake?.(observed, input);
       },
       afterTurn: (turn) => {
-        const seen = { ...turn, recorded, takenInBulk };
+        const seen = { ...turn, recorded };
         recorded = [];
         for (const watcher of watchers) watcher.afterDemand?.(observed, seen, this.#world.nowMs);
         for (const effect of turn.effects) {

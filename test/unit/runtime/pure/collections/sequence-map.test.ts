@@ -32,6 +32,9 @@ test("SequenceMap behaves like a Map", () => {
       }
       const byKey = (left: Member, right: Member): number => left.key - right.key;
       expect([...subject.values()].sort(byKey)).toEqual([...model.values()].sort(byKey));
+      const after = steps[0]?.key ?? 0;
+      const later = [...model.values()].filter((member) => member.key > after);
+      expect([...subject.after(after)]).toEqual(later.sort(byKey));
     }),
   );
 });

@@ -34,7 +34,7 @@ test("the counts of a kind follow its items through failure, replacement and ret
   rig.cancel(dead);
   rig.elapse(2_000);
   const { kinds = [] } = reportOf(rig);
-  expect(new Set(kinds.flatMap(({ counts }) => Object.values(counts)))).toEqual(new Set([0]));
+  expect(new Set(kinds.flatMap(({ counts }) => Object.values(counts ?? {})))).toEqual(new Set([0]));
   expect(kinds.map(({ doneItems }) => doneItems)).toEqual([0, 1]);
 });
 

@@ -1,12 +1,15 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test, vi } from "vitest";
 import {
+  type CallSchema,
   ProduceCommandSchema,
   type ProduceEvent,
 } from "../../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { produceHandler } from "../../../../../../sidecar/work/api/grpc/produce-stream.ts";
 import { createWorkService } from "../../../../../../sidecar/work/node.ts";
 import { introducePeers, NodeCluster } from "../../../../../support/node-cluster.ts";
+
+type CallKind = MessageInitShape<typeof CallSchema>["kind"];
 
 /** A stream for the Demand `echo` at a pod that has added nothing. Its program reads nothing. */
 async function rig() {
@@ -33,12 +36,13 @@ async function rig() {
   const send = (kind: MessageInitShape<typeof ProduceCommandSchema>["kind"]) =>
     handler.onCommands([create(ProduceCommandSchema, { kind })]);
   send({ case: "open", value: { demand: "echo" } });
-  const lookUp = async (ticket: string) => {
-    send({ case: "call", value: { number: 1n, kind: { case: "lookup", value: ticket } } });
+  const call = async (kind: CallKind) => {
+    send({ case: "call", value: { number: 1n, kind } });
     await cluster.time.elapse(1_000);
     return events.at(-1)?.value;
   };
-  return { add: (demand: string) => cluster.add(web, demand), lookUp, stream };
+  const lookUp = (ticket: string) => call({ case: "lookup", value: ticket });
+  return { add: (demand: string) => cluster.add(web, demand), call, lookUp, stream };
 }
 
 test("a lookup finds the item of another pod, but never one of another Demand", async () => {
@@ -55,4 +59,21 @@ test("a program that leaves more than 32 lookups unread loses its stream", async
   expect(stream.end).not.toHaveBeenCalled();
   await lookUp("");
   expect(stream.end.mock.calls).toMatchObject([[{ code: "TOO_MANY_WAITERS" }]]);
+});
+
+test("an invalid call is refused, and the stream goes on", async () => {
+  const { call, stream } = await rig();
+  const calls: CallKind[] = [
+    undefined,
+    { case: "list", value: { limit: 0 } },
+    { case: "list", value: { limit: 1, filter: { state: "asleep" } } },
+    { case: "bulk", value: { action: "purge", all: true } },
+    { case: "bulk", value: { action: "cancel" } },
+    { case: "bulk", value: { action: "count", filter: { olderThanMs: Infinity } } },
+    { case: "bulk", value: { action: "count", cursor: "x" } },
+    { case: "batch", value: { id: "x" } },
+  ];
+  const refused = { kind: { case: "refusal", value: { code: "INVALID_ARGUMENT" } } };
+  for (const kind of calls) expect(await call(kind)).toMatchObject(refused);
+  expect(stream.end).not.toHaveBeenCalled();
 });
