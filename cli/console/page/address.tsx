@@ -10,6 +10,12 @@ export const paths = {
   items: (filter: ItemFilter & { readonly cursor?: string }) => `/items${queryString(filter)}`,
 };
 
+/** A batch's id is `LEVEL.TICKET.GENERATION.NAME`, with the ticket of its parent. */
+export function parseBatchId(id: string): { parent: string; name: string } | undefined {
+  const [, parent, name] = /^\d\.([-\w]+)\.\d+\.(.+)$/.exec(id) ?? [];
+  return parent === undefined || name === undefined ? undefined : { parent, name };
+}
+
 export function navigate(address: string): void {
   history.pushState(null, "", address);
   dispatchEvent(new PopStateEvent("popstate"));

@@ -79,12 +79,6 @@ export function formatClock(atMs: number): string {
   return new Date(atMs).toLocaleTimeString("en-GB");
 }
 
-/** A batch's id is `LEVEL.TICKET.GENERATION.NAME`, with the ticket of its parent. */
-export function parseBatchId(id: string): { parent: string; name: string } | undefined {
-  const [, parent, name] = /^\d\.([-\w]+)\.\d+\.(.+)$/.exec(id) ?? [];
-  return parent === undefined || name === undefined ? undefined : { parent, name };
-}
-
 /** Such as "1 item" or "1,200 items". */
 export function countOf(count: number, noun: string): string {
   return `${whole.format(count)} ${noun}${count === 1 ? "" : "s"}`;

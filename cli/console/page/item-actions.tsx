@@ -8,8 +8,9 @@ import type {
   ItemState,
 } from "../api.ts";
 import { type Action, ActionButton, type Report } from "./actions.tsx";
+import { parseBatchId } from "./address.tsx";
 import { change, read } from "./client.ts";
-import { countOf, formatNumber, parseBatchId } from "./format.ts";
+import { countOf, formatNumber } from "./format.ts";
 
 const wording = {
   redrive: {
@@ -169,7 +170,7 @@ export function ChangeMatching(
     const limit = isWholeBatch ? undefined : count;
     return {
       ...texts,
-      consequence: [...problems, texts.consequence, ...(isWholeBatch ? [sealNote] : [])].join(" "),
+      consequence: [...problems, isWholeBatch ? batchConsequence : texts.consequence].join(" "),
       report: isWholeBatch ? reportOf("cancel") : texts.report,
       run: (onProgress) => change("change-matching", { ...filter, action, limit }, onProgress),
       onEnd,
@@ -182,9 +183,9 @@ export function ChangeMatching(
   );
 }
 
-const sealNote =
-  "The batch gets no further items, and those that it gets until then are cancelled too. A parent " +
-  "that waits for it goes on.";
+const batchConsequence =
+  "Items that are added before you confirm are cancelled too, and the batch gets no more. A " +
+  "parent that waits for it goes on to its next step. This cannot be undone.";
 
 /** Such as `mails with the kind “welcome” and the error “BAD”`. */
 function describeFilter({ demand, kind, batch, fairnessKey, code }: BulkFilter): string {

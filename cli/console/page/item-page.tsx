@@ -1,9 +1,9 @@
 import { useState } from "preact/hooks";
 import type { Attempt, ItemDetail, ItemFilter } from "../api.ts";
 import { LiftHolds } from "./actions.tsx";
-import { Link, paths } from "./address.tsx";
+import { Link, parseBatchId, paths } from "./address.tsx";
 import { useRead } from "./client.ts";
-import { formatClock, formatDuration, parseBatchId, withLocalTimes } from "./format.ts";
+import { formatClock, formatDuration, withLocalTimes } from "./format.ts";
 import { CancelParent, ItemButtons, statesOf } from "./item-actions.tsx";
 import { shortTicket } from "./items-page.tsx";
 import { Banner, Empty, Facts, Page, Section } from "./layout.tsx";

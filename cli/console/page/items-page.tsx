@@ -1,8 +1,8 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ItemAction, ItemFilter, ItemList, ItemRow, ItemState } from "../api.ts";
-import { Link, navigate, paths, takeFields } from "./address.tsx";
+import { Link, navigate, parseBatchId, paths, takeFields } from "./address.tsx";
 import { useRead } from "./client.ts";
-import { countOf, parseBatchId } from "./format.ts";
+import { countOf } from "./format.ts";
 import { ChangeMatching, isSleeping, ItemButtons, statesOf } from "./item-actions.tsx";
 import { Empty, Field, Page } from "./layout.tsx";
 import { Batch } from "./steps.tsx";

@@ -1,8 +1,8 @@
 /** The parts of a Demand's page for its one queue, its pauses, limits, batches and schedules. */
 import type { DemandDetail, ReplicationRow, ScheduleRow, StalledBatchRow } from "../api.ts";
 import { LiftHolds, SetPaused } from "./actions.tsx";
-import { Link, paths } from "./address.tsx";
-import { countOf, formatDuration, parseBatchId, withLocalTimes } from "./format.ts";
+import { Link, parseBatchId, paths } from "./address.tsx";
+import { countOf, formatDuration, withLocalTimes } from "./format.ts";
 import { Facts, Section } from "./layout.tsx";
 import { type Column, Table } from "./table.tsx";
 import { None, Time, Value } from "./values.tsx";

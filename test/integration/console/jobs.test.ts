@@ -1,4 +1,4 @@
-/** The console's routes and `spillway explain` for the kinds, steps and batches of a real worker. */
+/** The console's routes and `spillway explain` for a real worker's kinds, steps and batches. */
 import { beforeAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { runCli } from "../../support/running-folder.ts";
