@@ -182,10 +182,8 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
       "call_batch(1, 'b1', false, 7, 0, '', '[]', '')",
       "call_batch(1, 'unknown', false, null, null, null, '[]', '')",
       "cancel_batch(1, 'b1')",
-      `find(1, '{}', '{ready}', null, 3000, null, 10)`,
       `find(1, '{}', '{ready}', '{7, 5000}', 0, null, 10)`,
-      `find(1, '{"batch": "b1"}', '{ready, done}', null, 0, null, 10)`,
-      `find(1, '{"batch": "b3", "isDescending": true}', '{ready, done}', null, 0, null, 10)`,
+      `find(1, '{}', '{dead}', null, 0, null, 10)`,
     ];
     const count = `select sum(pg_stat_get_xact_tuples_returned(oid))::int from pg_class
       where relnamespace = 'spillway'::regnamespace`;

@@ -1,24 +1,47 @@
 
 -- Finds rows by the one filter, for lists, counts and bulk changes. They come in the order of their
 -- ids, which is the cursor. No index has that order within a state or a kind, because each write
--- would pay for it. So a statement scans a limited number of rows, and says where it has stopped.
+-- would pay for it. So rows that are rare are found by an index and sorted, and all others by a scan
+-- that tests at most 100,000 rows, and says where it has stopped.
+
+-- The ids of all rows in these states, or of those among them that have this kind. Null if there
+-- are many.
+create function spillway.rare_rows(d int, states spillway.state[], of_kind text) returns bigint[]
+language plpgsql as $$
+declare
+  ids bigint[] := array(
+    (select id from spillway.items where demand = d and state = 'ready' and 'ready' = any (states))
+    union all
+    (select id from spillway.items where demand = d and state <> 'ready' and state = any (states))
+    limit 10000);
+begin
+  if cardinality(ids) = 10000 and of_kind <> '' then
+    ids := array(select id from spillway.items
+      where demand = d and kind = of_kind and state = any (states) limit 10000);
+  end if;
+  return case when cardinality(ids) < 10000 then ids end;
+end $$;
 
 -- Tests the rows after the id `low` and up to `high`, until `most` have matched. It reads only those
--- in `named`, or else those of the filter's batch, or else all.
-create function spillway.scan(d int, filter jsonb, states spillway.state[], named bigint[],
+-- in `named`, if that is given. Without `high`, it covers the rows that exist now. Returns `ids` and
+-- `counts`, and `last` if more may follow.
+create function spillway.find(d int, filter jsonb, states spillway.state[], named bigint[],
   low bigint, high bigint, most int) returns jsonb language plpgsql as $$
 declare
   direction text := case when filter ? 'isDescending' then 'desc' else 'asc' end;
   of_batch text := '(select id + 0 as rank, * from spillway.items
     where demand = $1 and batch = $8 and state %1$s ''done'' and ''done'' %2$s any ($2)
       and id + 0 > $4 and id + 0 <= $5 order by id + 0 %3$s limit 100000)';
-  source text := case when named is null and filter ? 'batch'
-    then format(of_batch, '<', '>', direction) || ' union all ' ||
-      format(of_batch, '>=', '<=', direction)
-    else 'select id as rank, * from spillway.items
-      where ($3 is null or id = any ($3)) and id > $4 and id <= $5' end;
+  source text := 'select id as rank, * from spillway.items
+    where ($3 is null or id = any ($3)) and id > $4 and id <= $5';
   result jsonb;
 begin
+  high := coalesce(high, (select last_value from spillway.ids));
+  named := coalesce(named, spillway.rare_rows(d, states, filter ->> 'kind'));
+  if named is null and filter ? 'batch' then
+    source := format(of_batch, '<', '>', direction) || ' union all ' ||
+      format(of_batch, '>=', '<=', direction);
+  end if;
   execute format($query$
     with found as materialized (
       select * from (select *, row_number() over () = 100000 as is_last from (
@@ -33,11 +56,10 @@ begin
           and (not $15 or is_retry) as is_match
         from (%s) i order by rank %s limit 100000) tested) numbered
       where is_match or is_last limit $6)
-    select jsonb_build_object(
+    select jsonb_build_object('through', $5,
       'ids', array(select id from found where is_match and not $16),
       'counts', (select coalesce(jsonb_object_agg(state, count), '{}')
         from (select state, count(*) from found where is_match group by state) g),
-      'isCut', bool_or(is_last),
       'last', case when count(*) = $6 or bool_or(is_last) then %s(id) end)
     from found $query$,
     source, direction, case direction when 'asc' then 'max' else 'min' end)
@@ -47,33 +69,4 @@ begin
     nullif(array(select jsonb_array_elements_text(filter -> 'tickets')), '{}'),
     (select name from spillway.demands where id = d), filter ? 'isRetry', filter ? 'isCount';
   return result;
-end $$;
-
--- Returns the `ids` and the `counts` of the first rows that match, and `last` if more may follow.
--- Without `high`, it covers the rows that exist now.
-create function spillway.find(d int, filter jsonb, states spillway.state[], named bigint[],
-  low bigint, high bigint, most int) returns jsonb language plpgsql as $$
-declare
-  wanted_kind text := nullif(filter ->> 'kind', '');
-  result jsonb;
-  rare bigint[];
-begin
-  high := coalesce(high, (select last_value from spillway.ids));
-  result := spillway.scan(d, filter, states, named, low, high, most);
-  -- If the states or the kind have few rows, an index finds them all at once.
-  if result -> 'isCut' = 'true' then
-    rare := array(
-      (select id from spillway.items where demand = d and state = 'ready' and 'ready' = any (states))
-      union all
-      (select id from spillway.items where demand = d and state <> 'ready' and state = any (states))
-      limit 20000);
-    if cardinality(rare) = 20000 and wanted_kind is not null then
-      rare := array(select id from spillway.items
-        where demand = d and kind = wanted_kind and state = any (states) limit 20000);
-    end if;
-    if cardinality(rare) < 20000 then
-      result := spillway.scan(d, filter, states, rare, low, high, most);
-    end if;
-  end if;
-  return result || jsonb_build_object('through', high);
 end $$;
