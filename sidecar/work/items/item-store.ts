@@ -217,8 +217,10 @@ export class ItemStore {
 
   /** The item with this ticket, while it is retained. */
   byTicket(ticket: string): KnownItem | undefined {
+    const foreign = this.sequenceOfForeign(ticket);
+    if (foreign !== undefined) return this.get(foreign);
     const own = this.#tickets.resolve(ticket);
-    const found = this.get(this.sequenceOfForeign(ticket) ?? (own.ok ? own.value : 0));
+    const found = own.ok ? this.get(own.value) : undefined;
     // In a replicated queue, an item of another pod may have the sequence of this pod's ticket.
     return found && ticketOf(found, this.#tickets) === ticket ? found : undefined;
   }

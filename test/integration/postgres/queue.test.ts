@@ -27,7 +27,7 @@ const demands = {
   locked: {},
   changed: { contract: { ...demandManifest().spec.contract, response: "images.v1.Unused" } },
   swept: { retention: { maxAge: "1s" } },
-  nightly: { schedules: [{ name: "often", cron: "* * * * *" }] },
+  nightly: { schedules: [{ name: "often", kind: "tidy", cron: "* * * * *" }] },
   failover: { lease: { duration: "2m" } },
 };
 type Name = keyof typeof demands;
@@ -183,10 +183,10 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     const rest = await ask("dead", `GET ~/items?state=dead&cursor=${page.next}`);
     expect([...page.items, ...rest.items].map((it) => it.ticket)).toEqual(tickets);
     const redriven = await ask("dead", "POST ~/redrive", { code: "BOUNCED", limit: 2 });
-    expect(redriven).toMatchObject({ redriven: 2, left: 1 });
+    expect(redriven).toMatchObject({ changed: 2 });
     expect(await ask("dead", `POST /v1/items/${tickets[2]}/redrive`, {})).toHaveProperty("state");
     expect(await work("dead", 3)).toEqual(tickets.slice(0, 3));
-    expect(await ask("dead", "POST ~/discard", { code: "SPAM" })).toMatchObject({ discarded: 2 });
+    expect(await ask("dead", "POST ~/discard", { code: "SPAM" })).toMatchObject({ changed: 2 });
     await expectCounts("dead", { dead: 0, done: 3 });
   });
 
@@ -290,10 +290,10 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
   test("a schedule has added one row for each of its times, across those failovers", async () => {
     const [{ ticket, scheduledAt }] = await pull("nightly", 1, "60s");
     const rows = await sql(
-      `select run_at from spillway.items i join spillway.demands d on d.id = i.demand
+      `select run_at, kind from spillway.items i join spillway.demands d on d.id = i.demand
         where d.name = 'nightly'`,
     );
-    expect(rows).toEqual([{ run_at: new Date(scheduledAt) }]);
+    expect(rows).toEqual([{ run_at: new Date(scheduledAt), kind: "tidy" }]);
     expect(await ask("nightly", `GET /v1/items/${ticket}`)).toMatchObject({ state: "leased" });
   });
 });
