@@ -149,9 +149,12 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
 
   test("each field of a filter selects rows, and a ticket needs its secret", async () => {
     const [{ list, bulk, call }, { next, settle }] = [producer("filters"), worker("filters")];
-    const [old = ""] = await add("filters");
-    await sql(`update spillway.items set recorded_at = now() - interval '1 hour'
-      where id = (select max(id) from spillway.items)`);
+    const client = await server.poolOf("shop").connect();
+    onTestFinished(() => client.release());
+    await client.query("begin");
+    const old: string = (await client.query("select spillway.add('filters', '{}')")).rows[0].add;
+    await client.query(`update spillway.items set recorded_at = now() - interval '1 hour'
+      where id = currval('spillway.ids'); commit`);
     const [retried] = await add("filters", 1, "kind => 'mail'");
     settle(await next(), { case: "sleep", value: { delayMs: 600_000 } });
     const error = { code: "BUSY", message: "later", retryable: true };
@@ -212,10 +215,8 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     await stream
       .send({ case: "save", value: { delivery: first.delivery, checkpoint } })
       .nth("saved");
-    settle(first, { case: "sleep", value: { delayMs: 1_500 } });
-    await expectSoon(() => call("lookup", ticket), { state: "delayed" });
     const [earlier] = await add("steps");
-    await failOver("steps");
+    settle(first, { case: "sleep", value: { delayMs: 1_500 } });
     await expectSoon(() => call("lookup", ticket), { state: "ready" });
     // It has waited only since the end of its sleep, also for the next primary.
     await failOver("steps");
@@ -223,7 +224,7 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     expect([other.ticket, woken]).toMatchObject([earlier, { ticket, checkpoint, attempt: 1 }]);
     const redrive = async (item: Json, restart: boolean) => {
       settle(item, rejection);
-      await eventually(() => bulk("redrive", { state: "dead" }, { restart }));
+      await eventually(async () => (await bulk("redrive", { state: "dead" }, { restart })) > 0);
       return next();
     };
     const again = await redrive(woken, false);

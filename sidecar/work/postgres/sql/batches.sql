@@ -54,6 +54,7 @@ begin
     if shared_key is not null then return jsonb_build_object('ancestorKey', shared_key); end if;
     begin
       perform from spillway.add_all(d, adds, requests, false, wanted);
+      perform set_config('lock_timeout', '5s', true);
       if number = 0 then
         insert into spillway.batches values (d, wanted, parent_row) on conflict do nothing;
       end if;
