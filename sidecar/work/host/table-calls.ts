@@ -1,6 +1,6 @@
 /**
- * The lists and bulk changes of a queue in a table. The table selects, and the engine acts. It tests
- * the filter again, because an item may have changed since. Cursors are ids of rows.
+ * The lists and bulk changes of a queue in a table. The table selects, and the engine acts. It
+ * tests the filter again, because an item may have changed since. Cursors are ids of rows.
  */
 import { apiLimits } from "../../http/limits.ts";
 import type { Result } from "../../refusals/refusal.ts";
@@ -15,7 +15,7 @@ import { rowIdOf, type Visited } from "../window/index.ts";
 import type { DemandHost } from "./demand-host.ts";
 import type { TableHost } from "./table-host.ts";
 
-/** The sequences of earlier terms may be anywhere. With a cursor, the engine also seals no batch. */
+/** The sequences of earlier terms may be anywhere. A cursor also keeps the engine from sealing. */
 const allSequences = "0.999999999999999";
 
 /** No statement tests as many rows. */

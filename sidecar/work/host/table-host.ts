@@ -1,7 +1,7 @@
 /**
  * The part of a `DemandHost` for a queue whose items are rows. It runs the statements of its
- * `WindowPod`, inserts adds and pages, and has the upkeep of the table while the pod is the primary.
- * ../window/window.ts explains the protocol.
+ * `WindowPod`, inserts adds and pages, and has the upkeep of the table while the pod is the
+ * primary. ../window/window.ts explains the protocol.
  */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { payloadFromJson, redactedDetail } from "../../http/bodies/payload.ts";

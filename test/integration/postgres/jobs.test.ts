@@ -1,6 +1,6 @@
 /**
- * Kinds, filters, checkpoints and batches in a real PostgreSQL, through gRPC. Each test has a Demand
- * of its own. ../clients/contract.test.ts has what all durabilities promise.
+ * Kinds, filters, checkpoints and batches in a real PostgreSQL, through gRPC. Each test has a
+ * Demand of its own. ../clients/contract.test.ts has what all durabilities promise.
  */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
@@ -188,7 +188,8 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     const { call, bulk, list } = producer("backlog");
     await add("backlog", 1_100, "fairness_key => 'wrong'");
     await sql(`insert into spillway.items
-        (id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, state_at, request)
+        (id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, state_at,
+          request)
       select nextval('spillway.ids'), id, int8send(n), 'delayed', 4, '', now(), now(),
         now() + interval '1 hour', '{}'
       from spillway.demands, generate_series(1, 101000::bigint) n where name = 'backlog'`);
