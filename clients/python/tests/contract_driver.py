@@ -4,8 +4,10 @@ It reads one call from each line of stdin, and writes replies and events as JSON
 """
 
 import asyncio
+import dataclasses
 import functools
 import json
+import re
 import sys
 import threading
 from datetime import datetime
@@ -16,6 +18,7 @@ import spillway
 setup = json.loads(sys.argv[1])
 worker = spillway.Worker(socket=setup["workerSocket"], grace_seconds=0)
 tickets: dict[str, spillway.AsyncTicket[Any]] = {}
+children = spillway.Demand(setup["name"], socket=setup["workerSocket"])
 stdout_lock = threading.Lock()
 
 
@@ -24,8 +27,44 @@ def write(**line: Any) -> None:
         print(json.dumps(line), flush=True)
 
 
-def report(kind: str, ticket: str, **more: Any) -> None:
+def report(kind: str, ticket: str, /, **more: Any) -> None:
     write(event={"type": kind, "ticket": ticket, **more})
+
+
+def snake_case(name: str) -> str:
+    return re.sub("[A-Z]", lambda it: f"_{it[0].lower()}", name)
+
+
+def options_of(given: dict[str, Any]) -> Any:
+    options = {snake_case(name): value for name, value in given.items()}
+    for name in ("delay", "deadline"):
+        if f"{name}_ms" in options:
+            options[f"{name}_seconds"] = options.pop(f"{name}_ms") / 1000
+    if "run_at" in options:
+        options["run_at"] = datetime.fromisoformat(options["run_at"])
+    return options
+
+
+def json_of(value: Any) -> Any:
+    """Gives the fields of a result the names of the TypeScript SDK."""
+    if isinstance(value, list):
+        return [json_of(it) for it in value]
+    if not dataclasses.is_dataclass(value):
+        return value
+    return {
+        re.sub("_(.)", lambda it: it[1].upper(), name): json_of(own)
+        for name, own in vars(value).items()
+        if name not in ("created_at", "outcome")
+    }
+
+
+def run_step(attempt: spillway.Attempt, it: Any) -> Any:
+    if "step" in it:
+        return attempt.step(it["step"], lambda key: {"key": key, "attempt": attempt.number})
+    if "sleep" in it:
+        attempt.sleep(it["sleep"], it["durationMs"] / 1000)
+        return None
+    return json_of(attempt.batch(it["batch"], children, it["tasks"], **options_of(it["options"])))
 
 
 @worker.capability(
@@ -39,9 +78,12 @@ def work(task: Any) -> Any:
         attempt.ticket,
         attempt=attempt.number,
         holds=attempt.holds,
+        kind=attempt.kind,
+        batchId=attempt.batch_id,
         scheduledAt=at and at.isoformat(timespec="milliseconds").replace("+00:00", "Z"),
         traceparent=attempt.traceparent,
     )
+    results = [run_step(attempt, it) for it in task["steps"]] if "steps" in task else None
     if attempt.number <= task.get("failures", 0):
         raise spillway.RetryableError("NOT_YET", "Try again.")
     if "holdKeyMs" in task:
@@ -53,7 +95,7 @@ def work(task: Any) -> Any:
         attempt.cancelled.wait()
         report("cancelled", attempt.ticket)
         raise InterruptedError
-    return task.get("result")
+    return task.get("result", results)
 
 
 @functools.cache
@@ -68,18 +110,7 @@ def demand(name: str) -> spillway.AsyncDemand[Any, Any]:
 
 async def add(name: str, task: Any, options: dict[str, Any]) -> Any:
     try:
-        ticket = await demand(name).add(
-            task,
-            idempotency_key=options.get("idempotencyKey"),
-            ordering_key=options.get("orderingKey"),
-            fairness_key=options.get("fairnessKey"),
-            unique_key=options.get("uniqueKey"),
-            priority=options.get("priority"),
-            delay_seconds=options["delayMs"] / 1000 if "delayMs" in options else None,
-            run_at=datetime.fromisoformat(options["runAt"]) if "runAt" in options else None,
-            deadline_seconds=options["deadlineMs"] / 1000 if "deadlineMs" in options else None,
-            traceparent=options.get("traceparent"),
-        )
+        ticket = await demand(name).add(task, **options_of(options))
     except spillway.SpillwayError as error:
         return {"refused": error.code}
     tickets[ticket.id] = ticket
@@ -100,8 +131,15 @@ async def cancel(ticket: str) -> None:
     await tickets[ticket].cancel()
 
 
+async def admin(method: str, *given: Any) -> Any:
+    call = getattr(demand(setup["name"]), snake_case(method))
+    if method == "lookupBatch":
+        return json_of(await call(*given))
+    return json_of(await call(**options_of({k: v for it in given for k, v in it.items()})))
+
+
 async def respond(call: Any) -> None:
-    methods: dict[str, Any] = {"add": add, "outcome": outcome, "cancel": cancel}
+    methods: dict[str, Any] = {"add": add, "outcome": outcome, "cancel": cancel, "admin": admin}
     write(id=call["id"], reply=await methods[call["method"]](*call["args"]))
 
 

@@ -20,11 +20,12 @@ import { startHttpDriver } from "./http-driver.ts";
 import { startPythonDriver } from "./python-driver.ts";
 import { startSdkDriver } from "./sdk-driver.ts";
 
+const withPython = skipUnless(hasPython(), needsPython);
 /** A client with `hasJobs` also has `Driver.admin` and `Task.steps`, and passes kinds on. */
 const clients = [
   { name: "http", start: startHttpDriver, suite: describe },
   { name: "typescript", start: startSdkDriver, suite: describe, hasJobs: true },
-  { name: "python", start: startPythonDriver, suite: skipUnless(hasPython(), needsPython) },
+  { name: "python", start: startPythonDriver, suite: withPython, hasJobs: true },
 ];
 const withPostgres = skipUnless(hasPostgres(), needsPostgres);
 const cases = clients.flatMap(({ name, start, suite, hasJobs = false }) => [

@@ -31,6 +31,7 @@ export async function startPythonDriver({ report, ...setup }: DriverSetup): Prom
     add: (demand, task, options) => call("add", demand, task, options),
     outcome: (ticket) => call("outcome", ticket),
     cancel: (ticket) => call("cancel", ticket),
+    admin: (...given) => call("admin", ...given),
     async close() {
       child.stdin.end();
       await exited;
