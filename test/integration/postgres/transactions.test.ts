@@ -50,7 +50,8 @@ with psycopg.connect(uri, row_factory=psycopg.rows.dict_row) as connection:
     times = dict(delay_seconds=600, deadline_seconds=3600)
     tickets.append(mails.add_in_transaction(connection, {"to": "é %s"}, **options, **times).id)
     typed = spillway.Demand("mails", spillway.ProtobufContract(Duration, Duration))
-    tickets.append(typed.add_in_transaction(connection, Duration(seconds=3)).id)
+    own = dict(kind="mail", max_attempts=2)
+    tickets.append(typed.add_in_transaction(connection, Duration(seconds=3), **own).id)
 
 async def add():
     async with await psycopg.AsyncConnection.connect(uri) as connection:
@@ -132,6 +133,7 @@ skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
       expect(rows.map(({ request }) => request)).toEqual([{ to: "é %s" }, "3s", "async", "Django"]);
       expect(rows.map(({ ticket }) => ticket)).toEqual(tickets);
       expect(rows[0]).toMatchObject(rowWithOptions);
+      expect(rows[1]).toMatchObject({ kind: "mail", max_attempts: 2 });
       expect(codes).toEqual(["IDEMPOTENCY_CONFLICT", "INVALID_ARGUMENT", "INVALID_PAYLOAD"]);
     });
   });

@@ -212,8 +212,6 @@ class Parent:
         message = f'The batch "{self.name}" was refused. {refusal.message}'
         if refusal.code in _FINAL_REFUSALS:
             return self.steps.reject(message, refusal.code)
-        if refusal.code == "UNKNOWN_DEMAND":
-            message += " The Demand must select the parent's pods."
         return SpillwayError(refusal.code, message)
 
     def _read_result(self, saved: Any) -> BatchResult:
