@@ -64,7 +64,7 @@ function producer(demand: Name, node = "a") {
       call("batch", { id, page: { number, next, items: items.map((it) => ({ request, ...it })) } }),
     list: async (filter: Json) => (await call("list", { filter, limit: 100 })).items,
     /** @returns the number of items in all slices. */
-    async bulk(action: string, filter: Json, more: Json = {}): Promise<number> {
+    bulk: async (action: string, filter: Json, more: Json = {}): Promise<number> => {
       let [total, cursor] = [0, undefined];
       do {
         const { counts, next } = await call("bulk", { action, filter, cursor, ...more });
