@@ -24,9 +24,3 @@ export const maxExcerptBytes = 1_024;
 
 /** The largest checkpoint. */
 export const maxCheckpointBytes = 65_536;
-
-/** The most that `maxAttempts` may be, in a Demand and in an add. */
-export const maxAttemptsLimit = 100;
-
-/** An item is dead after this many failures in one run, whatever progress it has made. */
-export const maxFailures = 1_000;

@@ -61,6 +61,9 @@ export interface Growth {
  */
 export const recordBytes = { item: 2_048, other: 1_024 } as const;
 
+/** A queue below these limits never lacks memory, so that one full queue does not stop others. */
+export const exemptLimits = { maxItems: 100, maxBytes: 1_048_576 } as const;
+
 const reserveShare = 1 / 8;
 
 /** Above each share of a pod's limit, ended items are evicted down to a share of its charge. */

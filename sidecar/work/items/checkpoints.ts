@@ -20,6 +20,9 @@ import { type Checkpoint, checkpointBytes, type Item } from "../core/item.ts";
 /** Up to this total, no checkpoint lacks memory. So one full queue does not stop the others. */
 const exemptBytes = 1_048_576;
 
+/** An item is dead after this many failures in one run, whatever progress it has made. */
+export const maxFailures = 1_000;
+
 const maxOverdrawnItems = 16;
 
 const none: Checkpoint = {

@@ -13,12 +13,12 @@
  */
 import type { Add, Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { parseBatchId } from "../core/batch-id.ts";
-import { chargeOf, type Growth, recordBytes } from "../core/memory-charge.ts";
+import { chargeOf, exemptLimits, type Growth, recordBytes } from "../core/memory-charge.ts";
 import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
 import type { DemandInput } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
 import { validateBatchCall, validatePageSize } from "./item-validation.ts";
-import { exemptLimits, fitsReserve, fullRetryMs, hasMemory, isWithin } from "./queue-full.ts";
+import { fitsReserve, fullRetryMs, hasMemory, isWithin } from "./queue-full.ts";
 
 type BatchInput = Extract<DemandInput, { readonly type: "batch" }>;
 

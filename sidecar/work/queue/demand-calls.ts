@@ -11,7 +11,7 @@ import {
   limitRefusal,
   memoryRefusal,
 } from "./queue-full.ts";
-import { defaultPriority, optionsOfAdd, validateItem, validateTimes } from "./item-validation.ts";
+import { optionsOfAdd, validateItem, validateTimes } from "./item-validation.ts";
 import { hasFailedAndWaits, type KnownItem, Item, type ItemInit } from "../core/item.ts";
 import { ticketOf } from "../items/item-snapshot.ts";
 import type { Growth } from "../core/memory-charge.ts";
@@ -21,6 +21,8 @@ import type { ScheduledQueue } from "../items/schedules.ts";
 import { debounceAfter, latestStartMs } from "../items/unique-keys.ts";
 
 type Call<T extends DemandInput["type"]> = Extract<DemandInput, { readonly type: T }>;
+
+const defaultPriority = 4;
 
 /** Handles the calls that add items to a queue. item-changes.ts has those that change items. */
 export class DemandCalls {

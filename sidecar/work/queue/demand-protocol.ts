@@ -8,6 +8,7 @@ import type {
   Credit,
   Fail,
   Lease,
+  Release,
   Renew,
   Save,
   Started,
@@ -83,15 +84,7 @@ export function handleMessage(
       });
       return;
     case "release":
-      handleSettlement(state, from, {
-        lease: kind.value.lease,
-        end: "release",
-        apply: (item, lease) => {
-          const delayMs = Math.min(kind.value.delayMs ?? 0, maxDurationMs);
-          state.settler.release(item, lease, { nowMs, delayMs, cause: kind.value.cause });
-          return SettledStatus.ACCEPTED;
-        },
-      });
+      handleSettlement(state, from, releaseSettlement(state, from, kind.value));
       return;
     case "renew":
       handleRenew(state, from, kind.value);
@@ -338,6 +331,18 @@ function failSettlement(state: DemandState, from: Arrival, fail: Fail): Settleme
       }
       const attempt = { error, reason: error.message, delayMs };
       state.settler.fail(item, "fail", attempt, { options: state.options, nowMs });
+      return SettledStatus.ACCEPTED;
+    },
+  };
+}
+
+function releaseSettlement(state: DemandState, { nowMs }: Arrival, release: Release): Settlement {
+  return {
+    lease: release.lease,
+    end: "release",
+    apply: (item, lease) => {
+      const delayMs = Math.min(release.delayMs ?? 0, maxDurationMs);
+      state.settler.release(item, lease, { nowMs, delayMs, cause: release.cause });
       return SettledStatus.ACCEPTED;
     },
   };

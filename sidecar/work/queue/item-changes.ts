@@ -1,12 +1,13 @@
 /** Cancels, redrives, discards and counts the items of a queue, one by one or by a filter. */
-import { EndedItem, Item, type KnownItem, waitsForRetry } from "../core/item.ts";
+import { invalid, validateNumber } from "../core/field-validation.ts";
+import { EndedItem, Item, type ItemState, type KnownItem, waitsForRetry } from "../core/item.ts";
 import { invalidCursor, type WorkRefusal } from "../core/refusal.ts";
 import { droppedOutcome } from "../core/ticket.ts";
 import { noItems } from "../items/kinds.ts";
 import { fitsShare, recordRefusal } from "./batch-calls.ts";
 import type { Bulk, BulkSlice, DemandReply } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
-import { candidatesOf, matchesFilter, maxScannedItems } from "./item-search.ts";
+import { candidatesOf, matchesFilter, maxScannedItems, validateFilter } from "./item-search.ts";
 import { fullRetryMs, isWithin, keyFullRefusal, limitRefusal } from "./queue-full.ts";
 
 /** A slice of a bulk call changes at most this many items, because the queue stands still. */
@@ -21,6 +22,13 @@ interface BulkTick {
   /** Adds wait for capacity, and they came first. */
   readonly hasWaiters: boolean;
 }
+
+/** The states in which each action changes an item. */
+const changedStates: Readonly<Record<Exclude<Bulk["action"], "count">, readonly ItemState[]>> = {
+  cancel: ["ready", "delayed", "leased"],
+  redrive: ["dead", "delayed"],
+  discard: ["dead"],
+};
 
 const batchFull: WorkRefusal = {
   code: "QUEUE_FULL",
@@ -58,6 +66,22 @@ export function redriveItem(
   if (!hasCapacity(state, item)) return state.refuseFull(limitRefusal(state), nowMs);
   state.store.redrive(item, nowMs, restart);
   return { kind: "redriven", sequence, state: item.state };
+}
+
+export function validateBulk(bulk: Bulk): WorkRefusal | undefined {
+  const { action, filter, all, limit, restart } = bulk;
+  const refusal = validateFilter(filter) ?? validateNumber("limit", limit, 0, 2 ** 32 - 1);
+  if (refusal !== undefined || action === "count") return refusal;
+  const { state } = filter;
+  if (state !== undefined && !changedStates[action].includes(state)) {
+    const states = changedStates[action].join(", ");
+    return invalid(`The state is ${state}, but ${action} changes only these: ${states}.`);
+  }
+  if (restart === true && (action !== "redrive" || state === "delayed")) {
+    return invalid("restart is only for the redrive of dead items. Leave it out.");
+  }
+  if (all === true || Object.values(filter).some((it) => it !== undefined)) return undefined;
+  return invalid(`The filter is empty. Name what to ${action}, or confirm it with all.`);
 }
 
 /** Handles one slice of a bulk call. */

@@ -15,7 +15,20 @@ import { failedAtMs } from "../items/failure-counts.ts";
 import type { ItemStore } from "../items/item-store.ts";
 import { failureOf, lastAttempts } from "../items/item-attempts.ts";
 import { hasCode } from "../items/message-groups.ts";
+import { validateKind } from "../../../runtime/pure/item-key.ts";
+import {
+  invalid,
+  validateBatchId,
+  validateNumber,
+  validateString,
+} from "../core/field-validation.ts";
+import { maxEpochMs } from "../core/limits.ts";
+import { invalidTicket, type WorkRefusal } from "../core/refusal.ts";
+import { isTicket } from "../core/ticket.ts";
 import { Item, itemStates, type KnownItem } from "../core/item.ts";
+
+/** The most tickets that a filter may name. */
+export const maxFilterTickets = 1_000;
 
 /** The most items that one search looks at, because the queues stand still meanwhile. */
 export const maxScannedItems = 10_000;
@@ -46,6 +59,20 @@ interface Source<Q> {
   readonly rest: Iterator<KnownItem, undefined>;
   item: KnownItem;
   heapIndex: number;
+}
+
+export function validateFilter(filter: ItemFilter): WorkRefusal | undefined {
+  const { kind, batch, fairnessKey, code, olderThanMs = 0, tickets } = filter;
+  return (
+    invalid(validateKind(kind || undefined)) ??
+    (batch === undefined ? undefined : validateBatchId(batch)) ??
+    validateString("fairnessKey", fairnessKey || undefined) ??
+    validateString("code", code) ??
+    validateNumber("olderThan in ms", Math.ceil(olderThanMs), 0, maxEpochMs) ??
+    // An empty list would be no filter at all in a message.
+    validateNumber("The number of tickets", tickets?.length, 1, maxFilterTickets) ??
+    (tickets?.every(isTicket) === false ? invalidTicket : undefined)
+  );
 }
 
 /** The items that a filter can match and whose sequences are above `after`, in their order. */

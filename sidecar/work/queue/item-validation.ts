@@ -1,38 +1,27 @@
-/** Validates adds, pages of batches and filters. Each refusal names the field and its limit. */
+/** Validates adds and the pages of batches. Each refusal names the field and its limit. */
 import type { Add, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
-import { validateKey, validateKind, maxKeyLength } from "../../../runtime/pure/item-key.ts";
+import { validateKind } from "../../../runtime/pure/item-key.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
-import { batchLimits, parseBatchId } from "../core/batch-id.ts";
-import type { ItemState } from "../core/item.ts";
-import type { AddOptions, AddOrigin, Bulk, ItemFilter } from "./demand-events.ts";
-import type { DemandOptions } from "../items/demand-options.ts";
+import { batchLimits } from "../core/batch-id.ts";
 import {
-  largestPayloadBytes,
-  maxAttemptsLimit,
-  maxDelayMs,
-  maxDurationMs,
-  maxEpochMs,
-} from "../core/limits.ts";
-import { invalidTicket, type WorkRefusal } from "../core/refusal.ts";
-import { isTicket } from "../core/ticket.ts";
+  invalid,
+  validateBatchId,
+  validateNumber,
+  validateString,
+} from "../core/field-validation.ts";
+import type { AddOptions, AddOrigin } from "./demand-events.ts";
+import type { DemandOptions } from "../items/demand-options.ts";
+import { largestPayloadBytes, maxDelayMs, maxDurationMs, maxEpochMs } from "../core/limits.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
 
-export const defaultPriority = 4;
+/** The most that `maxAttempts` may be, in a Demand and in an add. */
+export const maxAttemptsLimit = 100;
 
 const maxProducerIdLength = 64;
 
-/** The most tickets that a filter may name. */
-export const maxFilterTickets = 1_000;
-
 /** The bytes that the options of one item may take in a message. */
 const itemOverheadBytes = 64;
-
-/** The states in which each action changes an item. */
-const changedStates: Readonly<Record<Exclude<Bulk["action"], "count">, readonly ItemState[]>> = {
-  cancel: ["ready", "delayed", "leased"],
-  redrive: ["dead", "delayed"],
-  discard: ["dead"],
-};
 
 /** The options of a program's add, without those that its stream supplies. */
 export function optionsOfAdd(add: Add): AddOptions {
@@ -133,45 +122,6 @@ export function validatePageSize(
   return { code: "PAYLOAD_TOO_LARGE", detail, bound, value };
 }
 
-export function validateFilter(filter: ItemFilter): WorkRefusal | undefined {
-  const { kind, batch, fairnessKey, code, olderThanMs = 0, tickets } = filter;
-  return (
-    invalid(validateKind(kind || undefined)) ??
-    (batch === undefined ? undefined : validateBatchId(batch)) ??
-    validateString("fairnessKey", fairnessKey || undefined) ??
-    validateString("code", code) ??
-    validateNumber("olderThan in ms", Math.ceil(olderThanMs), 0, maxEpochMs) ??
-    // An empty list would be no filter at all in a message.
-    validateNumber("The number of tickets", tickets?.length, 1, maxFilterTickets) ??
-    (tickets?.every(isTicket) === false ? invalidTicket : undefined)
-  );
-}
-
-export function validateBulk(bulk: Bulk): WorkRefusal | undefined {
-  const { action, filter, all, limit, restart } = bulk;
-  const refusal = validateFilter(filter) ?? validateNumber("limit", limit, 0, 2 ** 32 - 1);
-  if (refusal !== undefined || action === "count") return refusal;
-  const { state } = filter;
-  if (state !== undefined && !changedStates[action].includes(state)) {
-    const states = changedStates[action].join(", ");
-    return invalid(`The state is ${state}, but ${action} changes only these: ${states}.`);
-  }
-  if (restart === true && (action !== "redrive" || state === "delayed")) {
-    return invalid("restart is only for the redrive of dead items. Leave it out.");
-  }
-  if (all === true || Object.values(filter).some((it) => it !== undefined)) return undefined;
-  return invalid(`The filter is empty. Name what to ${action}, or confirm it with all.`);
-}
-
-function validateBatchId(id: string): WorkRefusal | undefined {
-  if (parseBatchId(id) !== undefined) return undefined;
-  const { levels, idLength } = batchLimits;
-  return invalid(
-    `This is not the id of a batch. It is LEVEL.TICKET.GENERATION.NAME, with a level from 1 to ` +
-      `${String(levels)}, and at most ${String(idLength)} ASCII characters.`,
-  );
-}
-
 const keyInBatch = invalid(
   "An item of a batch has no idempotency key and no unique key, because its page is added " +
     "exactly once anyway. Leave it out.",
@@ -227,23 +177,6 @@ function validateOrigin({ producerId, number }: AddOrigin): WorkRefusal | undefi
   );
 }
 
-function validateNumber(
-  field: string,
-  value: number | undefined,
-  min: number,
-  max: number,
-): WorkRefusal | undefined {
-  if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) {
-    return undefined;
-  }
-  return {
-    code: "INVALID_ARGUMENT",
-    detail: `${field} is ${String(value)}. It must be a whole number from ${String(min)} to ${String(max)}.`,
-    bound: value < min ? min : max,
-    value,
-  };
-}
-
 function validateDuration(
   field: string,
   valueMs: number | undefined,
@@ -282,17 +215,6 @@ function validateKeyPair(options: AddOptions): WorkRefusal | undefined {
     "An item cannot have both uniqueKey and orderingKey, because a replaced request would " +
     "overtake others. Leave out orderingKey: items of one unique key run one at a time too.";
   return { code: "INVALID_ARGUMENT", detail };
-}
-
-function validateString(field: string, value: string | undefined): WorkRefusal | undefined {
-  const detail = validateKey(field, value);
-  return detail === undefined
-    ? undefined
-    : { code: "INVALID_ARGUMENT", detail, bound: maxKeyLength };
-}
-
-function invalid(detail: string | undefined): WorkRefusal | undefined {
-  return detail === undefined ? undefined : { code: "INVALID_ARGUMENT", detail };
 }
 
 function numberOf(value: bigint | undefined): number | undefined {

@@ -7,6 +7,7 @@ import {
   chargeOf,
   exceededPart,
   exceedsReserve,
+  exemptLimits,
   type Growth,
   type PodMemory,
   recordBytes,
@@ -32,9 +33,6 @@ export function keyFullRefusal(
     `${String(bound)}. Try again later, or raise that limit.`;
   return { code: "QUEUE_FULL", detail, bound, value, retryAfterMs: fullRetryMs };
 }
-
-/** A queue below these limits never lacks memory, so that one full queue does not stop others. */
-export const exemptLimits = { maxItems: 100, maxBytes: 1_048_576 } as const;
 
 export function isWithin(
   { store }: DemandState,

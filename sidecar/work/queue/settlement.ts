@@ -2,8 +2,7 @@ import { ReleaseCause } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 import type { Random } from "../../../runtime/pure/ports.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
-import { maxFailures } from "../core/limits.ts";
-import { allFailures } from "../items/checkpoints.ts";
+import { allFailures, maxFailures } from "../items/checkpoints.ts";
 import { unknownKindBackoff } from "../items/kinds.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
 import {

@@ -10,7 +10,8 @@ import { itemStates } from "../core/item.ts";
 import { refusalIf, refused, type WorkResult } from "../core/refusal.ts";
 import { noItems } from "../items/kinds.ts";
 import { type Bulk, bulkActions, type BulkSlice, type ItemFilter } from "../queue/demand-events.ts";
-import { validateBulk, validateFilter } from "../queue/item-validation.ts";
+import { validateBulk } from "../queue/item-changes.ts";
+import { validateFilter } from "../queue/item-search.ts";
 import type { ItemsQuery } from "../service/work-service.ts";
 
 export function filterMessage({ tickets = [], ...fields }: ItemFilter): FilterMessage {

@@ -8,7 +8,7 @@ import { longPoll } from "../../../http/server/connection-queue.ts";
 import { parseDurationField } from "../../../http/bodies/duration-field.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import type { Result, Refusal } from "../../../refusals/refusal.ts";
-import { maxAttemptsLimit } from "../../core/limits.ts";
+import { maxAttemptsLimit } from "../../queue/item-validation.ts";
 import type { AddOptions } from "../../service/work-service.ts";
 
 const key = { type: "string", minLength: 1, maxLength: maxKeyLength } as const;

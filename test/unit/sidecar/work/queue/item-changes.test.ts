@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Bulk, ItemFilter } from "../../../../../sidecar/work/queue/demand-events.ts";
-import { validateBulk } from "../../../../../sidecar/work/queue/item-validation.ts";
+import { validateBulk } from "../../../../../sidecar/work/queue/item-changes.ts";
 import { addPage } from "../../../../support/batch-pages.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { FailingOver } from "../../../../support/queue-steps.ts";

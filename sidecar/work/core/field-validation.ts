@@ -1,0 +1,41 @@
+/** Validates single fields of adds and calls. Each function returns undefined for a valid one. */
+import { maxKeyLength, validateKey } from "../../../runtime/pure/item-key.ts";
+import { batchLimits, parseBatchId } from "./batch-id.ts";
+import type { WorkRefusal } from "./refusal.ts";
+
+export function validateNumber(
+  field: string,
+  value: number | undefined,
+  min: number,
+  max: number,
+): WorkRefusal | undefined {
+  if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) {
+    return undefined;
+  }
+  return {
+    code: "INVALID_ARGUMENT",
+    detail: `${field} is ${String(value)}. It must be a whole number from ${String(min)} to ${String(max)}.`,
+    bound: value < min ? min : max,
+    value,
+  };
+}
+
+export function validateString(field: string, value: string | undefined): WorkRefusal | undefined {
+  const detail = validateKey(field, value);
+  return detail === undefined
+    ? undefined
+    : { code: "INVALID_ARGUMENT", detail, bound: maxKeyLength };
+}
+
+export function invalid(detail: string | undefined): WorkRefusal | undefined {
+  return detail === undefined ? undefined : { code: "INVALID_ARGUMENT", detail };
+}
+
+export function validateBatchId(id: string): WorkRefusal | undefined {
+  if (parseBatchId(id) !== undefined) return undefined;
+  const { levels, idLength } = batchLimits;
+  return invalid(
+    `This is not the id of a batch. It is LEVEL.TICKET.GENERATION.NAME, with a level from 1 to ` +
+      `${String(levels)}, and at most ${String(idLength)} ASCII characters.`,
+  );
+}
