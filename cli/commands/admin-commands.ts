@@ -129,6 +129,8 @@ function flagProblem(action: Action, flags: ChangeFlags, isTicket: boolean): str
   return `no option chooses items. Say which to ${action}, for example with --kind, or add --all`;
 }
 
+const onlyRetries = "Of these, a redrive runs only those that wait for a retry.";
+
 async function changeMatching(change: Change, demand: string): Promise<Output> {
   const { action, flags } = change;
   const { all, limit, restart, dryRun } = flags;
@@ -138,7 +140,10 @@ async function changeMatching(change: Change, demand: string): Promise<Output> {
     const { counts, problems } = await bulk(change, { ...request, action: "count" }, "looked at");
     const covered = flags.state ? [flags.state] : action === "cancel" ? states : ["dead"];
     const matching = covered.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
-    const lines = [`found ${itemsText(matching)} of ${demand}, and changed nothing`, ...problems];
+    // A count cannot tell a retry from a sleep or a producer's delay.
+    const note = action === "redrive" && flags.state === "delayed" ? [onlyRetries] : [];
+    const found = `found ${itemsText(matching)} of ${demand}, and changed nothing`;
+    const lines = [found, ...note, ...problems];
     return { body: { matching, problems }, lines, good: problems.length === 0 };
   }
   const { items, skipped, isFull, problems } = await bulk(change, { ...request, action }, done);

@@ -137,7 +137,7 @@ function recovered(running: RunningFolder) {
     const primaryOf = async (demand: string, producer: string) => {
       const socketPath = programs.find(({ name }) => name === producer)?.sidecar.socketPath ?? "";
       const { replication } = await get(socketPath, `/v1/demands/${demand}`);
-      const primary = programs.find((it) => `${it.name}-${it.replica}` === replication.primary);
+      const primary = programs.find((it) => replication.primary?.startsWith(`${it.name}-${it.replica}.`));
       if (replication.isRedundant !== true || !primary) throw new Error(`${demand} recovers`);
       return primary;
     };

@@ -200,7 +200,7 @@ export interface Debounce {
 export interface Checkpoint {
   /** The queue does not read it. It is empty after a restart, and then counts as none. */
   readonly data: Uint8Array;
-  /** How often a redrive has started the item again. */
+  /** How often a redrive, or an add with its unique key, has started the item again. */
   readonly generation: number;
   /** The failures of this run that `failed` no longer counts, because progress has followed. */
   readonly earlierFailures: number;

@@ -297,6 +297,8 @@ export class ItemStore {
     this.kinds.countState(item, -1);
     Object.assign(item, replacement);
     this.kinds.countState(item, 1);
+    // Another system may know the step keys of the old request.
+    if (item.delivery > 0) item.checkpoint = checkpointOfNextRun(item, true);
     if (item.acquired > 0) {
       resetAttempts(item);
       item.attempts = [];

@@ -1,7 +1,7 @@
 /**
  * Question: how fast is a batch with its parent, beside a flow of BullMQ? Does a large one slow
- * down, fill the parent, or keep an urgent item out? How long does a bulk cancel take? And what does
- * all that cost an item that uses none of it?
+ * down, fill the parent, or keep an urgent item out? How long does a bulk cancel take? And what
+ * does all that cost an item that uses none of it?
  * Method: three programs with the SDK and real sidecars under `spillway up`: one adds, one runs the
  * parent, and one the children, which do nothing, 256 at once. The queue is `Replicated`, with the
  * default limits. BullMQ has the same programs, and one Redis without a replica. The time is from

@@ -93,6 +93,14 @@ describe("a checkpoint", () => {
     expect(queue.take()?.checkpoint).toBeDefined();
   });
 
+  test("gets a new generation if a unique key replaces a request that has run", () => {
+    const queue = running({ retry: atOnce }, { uniqueKey: "u" });
+    queue.worker.fail();
+    expect(queue.rig.add({ uniqueKey: "u" })).toBe(1);
+    queue.failOver();
+    expect(queue.take()?.generation).toBe(1);
+  });
+
   test("keeps a schedule from superseding its item", () => {
     const request = new Uint8Array();
     const schedules = [{ name: "tick", cron: "* * * * *", timeZone: "UTC", request }];
