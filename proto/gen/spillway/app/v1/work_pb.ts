@@ -1968,7 +1968,7 @@ export type Item = Message<"spillway.app.v1.Item"> & {
   checkpoint?: Uint8Array | undefined;
 
   /**
-   * How often a redrive has started the item again without its checkpoint.
+   * How often it has begun afresh: by a redrive with `restart`, or with a new request of its key.
    *
    * @generated from field: uint32 generation = 13;
    */
