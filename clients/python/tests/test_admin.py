@@ -2,11 +2,12 @@
 
 import asyncio
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from rig import Rig
+from rig import Rig, eventually
 
 from spillway import (
     Demand,
@@ -18,6 +19,10 @@ from spillway import (
     Worker,
     current_attempt,
 )
+from spillway._admin import Admin
+from spillway._flows import Flow, run
+from spillway._producer import Call
+from spillway.app.v1 import work_pb2 as pb
 from spillway.testing import Environment
 
 
@@ -117,3 +122,38 @@ def test_a_bulk_call_covers_all_its_slices_and_reports_each(rig: Rig) -> None:
 
     asyncio.run(main())
     assert len(progress) > 1 and progress[-1] == 2_400
+
+
+def test_a_bulk_call_with_a_limit_is_not_repeated_after_a_lost_response(rig: Rig) -> None:
+    proxy = rig.proxy(rig.producer_socket)
+    demand, other = rig.demand(socket=proxy.path), rig.demand()
+    demand.add_many(range(5))
+    proxy.drops_responses = True
+    with ThreadPoolExecutor(1) as pool:
+        cancelled = pool.submit(demand.cancel_many, all=True, limit=2)
+        eventually(lambda: other.counts().cancelled)
+        proxy.cut()
+        with pytest.raises(SpillwayError, match="SIDECAR_UNREACHABLE"):
+            cancelled.result()
+    assert demand.counts().cancelled == 2
+
+
+def test_lists_and_bulk_calls_may_take_longer_than_other_calls() -> None:
+    def has_timed_out(seconds: float, **kind: Any) -> bool:
+        call = Call(pb.Call(**kind))
+        call.waiting_since -= seconds
+        return call.timeout_error() is not None
+
+    assert has_timed_out(20, lookup="id") and has_timed_out(40, bulk={})
+    assert not has_timed_out(30, bulk={}) and not has_timed_out(30, list={})
+
+
+def test_the_error_of_a_bulk_call_says_how_many_items_it_has_changed() -> None:
+    def respond(call: pb.Call) -> Flow[pb.Called | SpillwayError]:
+        yield from ()
+        if call.bulk.cursor:
+            return SpillwayError("QUEUE_AWAY", "The queue is away.")
+        return pb.Called(slice={"counts": {"ready": 731}, "next": "more"})
+
+    with pytest.raises(SpillwayError, match=r"QUEUE_AWAY.*731"):
+        run(Admin(respond).change("cancel", {"all": True}, None, None))

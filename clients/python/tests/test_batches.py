@@ -152,6 +152,25 @@ def test_a_page_without_a_response_is_neither_repeated_nor_skipped(
     assert [it.request for it in environment.added(jobs)[1:]] == list(range(12))
 
 
+def test_a_list_gets_smaller_pages_in_a_full_queue_once_it_has_not_moved_for_10_s(
+    environment: Environment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    respond = Queues.respond
+
+    def take_two(queues: Queues, demand: Any, call: Any) -> Any:
+        if len(call.message.batch.page.items) > 2:
+            raise SpillwayError("QUEUE_FULL", "The queue is full.")
+        return respond(queues, demand, call)
+
+    monkeypatch.setattr(Queues, "respond", take_two)
+    work(environment, batch_of(range(8)))
+    jobs.add(None, kind="parent")
+    environment.advance(9)
+    assert len(environment.added(jobs)) == 1
+    environment.advance(3)
+    assert [it.request for it in environment.added(jobs)[1:]] == list(range(8))
+
+
 def test_a_parent_can_catch_the_loss_of_its_batch(environment: Environment) -> None:
     def parent(_: None) -> object:
         try:

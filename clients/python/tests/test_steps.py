@@ -5,9 +5,9 @@ import gc
 import json
 import signal
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
 from typing import Any
 
 import pytest
@@ -243,6 +243,32 @@ def test_a_sleep_does_not_hide_a_step_that_fails_beside_it(deliver: Deliver, tog
     checkpoint = {"steps": [{"name": "rest", "untilEpochMs": NOW_MS + 1}]}
     wire = deliver(together(("sleep", "rest", 60), ("step", "bad", int)), checkpoint)
     assert wire.settlement().fail.error.code == "ValueError"
+
+
+@pytest.mark.parametrize("together", [in_threads, in_gather])
+def test_a_failure_counts_although_the_sleep_beside_it_ends_before_the_function(
+    deliver: Deliver, together: Any
+) -> None:
+    @asynccontextmanager
+    async def slow_cleanup(_: None, attempt: Any) -> AsyncIterator[None]:
+        try:
+            yield
+        finally:
+            await asyncio.to_thread(eventually, attempt._is_over)
+
+    middleware = slow_cleanup if together is in_gather else None
+    wire = deliver(together(("step", "bad", int), ("sleep", "rest", 60)), None, middleware)
+    eventually(lambda: steps_of(wire)._has_failed_call)
+    assert wire.settlement().fail.error.code == "ValueError"
+
+
+def test_a_sleep_follows_a_failure_that_was_caught(deliver: Deliver) -> None:
+    async def work(_: None) -> None:
+        with suppress(ValueError):
+            await current_attempt().step_async("bad", int)
+        await in_task_group(("sleep", "rest", 60))(None)
+
+    assert deliver(work).settlement() == sleep_of(60_000)
 
 
 def test_the_settlement_waits_for_a_save_in_flight(deliver: Deliver) -> None:

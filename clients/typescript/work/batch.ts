@@ -57,6 +57,9 @@ const waitMs = { least: 100, most: 60_000 } as const;
 /** A page of an array ends before it exceeds this. One item alone may be larger. */
 const arrayPageBytes = 4 * 1024 * 1024;
 
+/** A batch that has not moved for this long tries smaller pages of its array in a full queue. */
+const stalledMs = 10_000;
+
 /** These refusals pass, so the parent sleeps. */
 const passingCodes: ReadonlySet<string> = new Set([
   "QUEUE_FULL",
@@ -130,7 +133,7 @@ class Parent<Req> {
   readonly #steps: Steps;
   readonly #plan: BatchPlan<Req>;
   #entry: BatchEntry;
-  /** It is halved whenever the queue says that a page of an array can never fit. */
+  /** It is halved whenever `#needsSmallerPage` says so. */
   #arrayPageItems: number = batchLimits.pageItems;
 
   constructor(steps: Steps, plan: BatchPlan<Req>, entry: BatchEntry) {
@@ -174,7 +177,7 @@ class Parent<Req> {
       for (const request of read?.requests ?? []) this.#append(page, request);
       response = await this.#send(number, page);
       errorCode = "code" in response ? response.code : undefined;
-      if (errorCode === "PAYLOAD_TOO_LARGE" && read === undefined && page.items.length > 1) {
+      if (this.#needsSmallerPage(errorCode) && read === undefined && page.items.length > 1) {
         this.#arrayPageItems = Math.floor(page.items.length / 2);
         errorCode = undefined;
         return undefined;
@@ -185,6 +188,12 @@ class Parent<Req> {
     const record = this.#recordOf(response);
     await this.#update({ pages: record.pages, movedEpochMs: this.#steps.nowEpochMs() });
     return record;
+  }
+
+  /** A page that is as large as its level's share would wait for the slowest child of the level. */
+  #needsSmallerPage(code: string | undefined): boolean {
+    const isStalled = this.#steps.nowEpochMs() - this.#entry.movedEpochMs >= stalledMs;
+    return code === "PAYLOAD_TOO_LARGE" || (code === "QUEUE_FULL" && isStalled);
   }
 
   async #read(source: Exclude<BatchSource<Req, never>, readonly Req[]>, cursor?: string) {

@@ -198,7 +198,7 @@ export class Capability<Req = unknown, Res = unknown> {
       const decided = steps && (await steps.finish(false));
       return decided ?? { case: "complete", value: this.#encode(attempt, result) };
     } catch (error) {
-      const decided = isRunning ? steps && (await steps.finish(true)) : undefined;
+      const decided = isRunning ? steps && (await steps.finish(true, error)) : undefined;
       isRunning = false;
       return (
         decided ?? this.#failed(attempt, isInspectable(error) ? error : new Error("(no text)"))

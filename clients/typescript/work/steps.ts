@@ -17,6 +17,10 @@
  *   worker interrupts at once. Either way running steps are saved, and the earliest time counts.
  * - The attempt is *stopped*, and saves nothing more: the program has made a mistake that no retry
  *   could repair, the queue has refused a save, or the lease has ended.
+ *
+ * **Failures.** A sleep must not hide a step that fails beside it. So if a call has thrown before
+ * the item was given back, any error of the function but the interruption is still a failure.
+ * Running steps are saved before a failure too.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -90,6 +94,7 @@ export class Steps {
   #wakeEpochMs = Infinity;
   #stop: Settle["kind"] | undefined;
   #hasWorked = false;
+  #hasFailedCall = false;
   #isFinished = false;
 
   constructor(attempt: StepsAttempt, environment: StepsEnvironment) {
@@ -159,15 +164,18 @@ export class Steps {
   }
 
   /**
-   * Call it when the function has returned or thrown. It waits for the save in flight.
+   * Call it when the function has returned or thrown. It waits for the save in flight, and
+   * before a sleep or a failure for the active calls. None of those waits for a time.
    * @returns the settlement, or undefined if the function's own result or error counts.
    */
-  async finish(hasFailed: boolean): Promise<Settle["kind"] | undefined> {
-    // A step that fails beside a sleep or a batch would otherwise fail unseen at every delivery.
-    const isFailure = hasFailed && this.#interruption === undefined;
+  async finish(hasFailed: boolean, error?: unknown): Promise<Settle["kind"] | undefined> {
+    const isFailure =
+      hasFailed &&
+      (this.#interruption === undefined || (this.#hasFailedCall && error !== this.#interruption));
     const isGivenBack = this.#wakeEpochMs < Infinity && !isFailure;
     this.#interrupt("its function has returned");
-    if (isGivenBack && this.#stop === undefined) await Promise.allSettled(this.#active);
+    const canSave = this.#stop === undefined && !this.#attempt.isAborted;
+    if ((isGivenBack || isFailure) && canSave) await Promise.allSettled(this.#active);
     this.#isFinished = true;
     await this.#lastSave;
     if (this.#stop !== undefined || !isGivenBack) return this.#stop;
@@ -182,8 +190,9 @@ export class Steps {
       .finally(() => this.#active.delete(active))
       .catch(async (error: unknown) => {
         const thrown = error instanceof Wait ? await this.#interruptWhenIdle() : error;
+        if (this.#interruption === undefined) this.#hasFailedCall = true;
         // The program may be waiting for another call, or may have returned.
-        if (this.#interruption !== undefined) result.catch(() => undefined);
+        else result.catch(() => undefined);
         throw thrown;
       });
     return result;

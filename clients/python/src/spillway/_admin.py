@@ -130,7 +130,12 @@ class Admin:
         while True:
             if limit is not None:
                 bulk.limit = limit - changed
-            sent = (yield from self._ask(pb.Call(bulk=bulk))).slice
+            try:
+                sent = (yield from self._ask(pb.Call(bulk=bulk))).slice
+            except SpillwayError as error:
+                if changed > 0:
+                    error.message += f" The call had changed {changed} items before."
+                raise
             changed += sum(count for _, count in sent.counts.ListFields())
             skipped, is_full = skipped + sent.skipped, is_full or sent.is_full
             if on_progress is not None:

@@ -215,6 +215,10 @@ class Attempt:
     def _is_over(self) -> bool:
         return self._steps is not None and self._steps.is_over()
 
+    def _fail(self, error: BaseException) -> bool:
+        """The function has raised this. Returns whether that counts."""
+        return self._steps is None or self._steps.fail(error)
+
     def _finish(self) -> pb.Settle | None:
         """Returns the settlement that the steps have decided on. The caller holds the lock."""
         self._has_returned = True

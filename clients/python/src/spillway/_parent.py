@@ -36,6 +36,8 @@ _MAX_LEVEL = 4
 _MAX_PAGE_ITEMS = 1_000
 _LIST_PAGE_BYTES = 4 * 2**20
 _LEAST_WAIT_MS, _MOST_WAIT_MS = 100, 60_000
+_STALLED_MS = 10_000
+"""A batch that has not moved for this long tries smaller pages of its list in a full queue."""
 _COUNTS = ("added", "done", "dead", "cancelled", "expired")
 _PASSING_REFUSALS = (
     "QUEUE_FULL",
@@ -67,7 +69,7 @@ class Parent:
             return self._read_result(entry["result"])
         self._check_arguments()
         self._traceparent = pop_traceparent(self.options)
-        # It is halved whenever the queue says that a page of a list can never fit.
+        # It is halved whenever `_needs_smaller_page` says so.
         self._list_page_items = _MAX_PAGE_ITEMS
         record = yield from (self._begin() if entry is None else self._look(entry["batch"]))
         while not record.is_sealed:
@@ -128,13 +130,18 @@ class Parent:
                 options = [self._append(page, it, traced.traceparent) for it in requests]
             traced.batch_size = len(page.items)
             response = yield from self._send(page, options)
-        is_too_large = isinstance(response, SpillwayError) and response.code == "PAYLOAD_TOO_LARGE"
-        if is_too_large and requests is None and len(page.items) > 1:
+        if self._needs_smaller_page(response) and requests is None and len(page.items) > 1:
             self._list_page_items = len(page.items) // 2
             return before
         record = self._record_of(response)
         yield from self._update(pages=record.pages, movedEpochMs=self.steps.host.now_epoch_ms())
         return record
+
+    def _needs_smaller_page(self, response: pb.Called | SpillwayError) -> bool:
+        """A page as large as its level's share would wait for the slowest child of the level."""
+        code = response.code if isinstance(response, SpillwayError) else None
+        is_stalled = self.steps.host.now_epoch_ms() - self._saved["movedEpochMs"] >= _STALLED_MS
+        return code == "PAYLOAD_TOO_LARGE" or (code == "QUEUE_FULL" and is_stalled)
 
     def _read_source(
         self, source: Callable[[Any], Any], before: pb.Batch, page: pb.BatchPage

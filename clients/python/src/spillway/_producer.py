@@ -9,8 +9,8 @@ When the stream ends, every entry returns to the backlog. One with a ticket is t
 A pending one is sent again as a repeat, which the queue recognises by the producer's id and the
 entry's number. So no add is lost or doubled.
 
-A call, such as a lookup, may be repeated, so it is sent again on the next stream. Calls have a
-limit apart from the window.
+A call, such as a lookup, may be repeated, so it is sent again on the next stream. Only a bulk
+call with a `limit` fails instead. Calls have a limit apart from the window.
 """
 
 import asyncio
@@ -40,6 +40,12 @@ _PATIENCE_SECONDS = 5
 _MAX_PENDING_CALLS = 32
 _CALL_SECONDS = 20.0
 """A sidecar gives up on an absent queue before this time."""
+_SCAN_SECONDS = 40.0
+"""Lists and bulk calls get this long, because PostgreSQL may scan for 15 s more."""
+_NOT_REPEATED = (
+    "The connection to the sidecar was lost during a call with a limit. It may have changed items, "
+    "so a repeat could exceed the limit. Count the items, and call again."
+)
 _FLUSH_SECONDS = 2.0
 """At a close, adds and calls get this long for their responses, even without a grace."""
 _DEFINITE_REFUSALS = (
@@ -91,6 +97,15 @@ class Call(Entry):
 
     def has_ended(self) -> bool:
         return self.response is not None
+
+    def timeout_error(self) -> SpillwayError | None:
+        """Returns the error of a call that has waited for too long."""
+        is_scan = self.message.HasField("list") or self.message.HasField("bulk")
+        seconds = _SCAN_SECONDS if is_scan else _CALL_SECONDS
+        if time.monotonic() - self.waiting_since < seconds:
+            return None
+        message = f"The sidecar has not responded to a call for {seconds:g} s."
+        return SpillwayError(UNREACHABLE, message)
 
 
 class Producer(Stream):
@@ -230,7 +245,7 @@ class Producer(Stream):
             self._is_closed = True
             self._settled.wait_for(self._has_all_responses, max(grace_seconds, _FLUSH_SECONDS))
             self._settled.wait_for(self._has_wanted_outcomes, deadline - time.monotonic())
-            self._fail_calls(closed_error())
+            self._fail_calls(lambda _: closed_error())
             for entry in list(self._entries.values()):
                 self._give_up(entry, closed_error())
         self._outcomes.put(None)
@@ -363,11 +378,10 @@ class Producer(Stream):
             call.response = _error_of(sent.refusal) if sent.HasField("refusal") else sent
             self._step(call)
 
-    def _fail_calls(self, error: SpillwayError, older_than_seconds: float = 0) -> None:
-        latest = time.monotonic() - older_than_seconds
+    def _fail_calls(self, error_of: Callable[[Call], SpillwayError | None]) -> None:
         for call in (*self._sent_calls.values(), *self._unsent_calls):
-            if not call.has_ended() and call.waiting_since <= latest:
-                call.response = SpillwayError(error.code, error.message)
+            if not call.has_ended() and (error := error_of(call)):
+                call.response = error
                 self._step(call)
         self._unsent_calls = deque(it for it in self._unsent_calls if not it.has_ended())
 
@@ -376,11 +390,15 @@ class Producer(Stream):
             self._down_since = time.monotonic()
         self._down_reason = error.message
         self._window, self._pending, self._pending_bytes = pb.ProducerOpened(), {}, 0
+        for call in self._sent_calls.values():
+            if call.message.bulk.HasField("limit") and not call.has_ended():
+                call.response = SpillwayError(UNREACHABLE, _NOT_REPEATED)
+                self._step(call)
         calls = (*self._sent_calls.values(), *self._unsent_calls)
         self._unsent_calls = deque(it for it in calls if not it.has_ended())
         self._sent_calls.clear()
         if is_refusal:
-            self._fail_calls(error)
+            self._fail_calls(lambda _: SpillwayError(error.code, error.message))
             # Only the queue can say whether it has an add that was sent, so that one waits.
             for entry in [it for it in self._unaccepted() if not it.was_sent]:
                 self._end(entry, SpillwayError(error.code, error.message))
@@ -420,8 +438,7 @@ class Producer(Stream):
                     since = max(entry.waiting_since, self._down_since)
                     if now - since >= UNREACHABLE_LIMIT_SECONDS:
                         self._give_up(entry, self._unreachable_error(entry))
-                silence = f"The sidecar has not responded to a call for {_CALL_SECONDS:g} s."
-                self._fail_calls(SpillwayError(UNREACHABLE, silence), _CALL_SECONDS)
+                self._fail_calls(Call.timeout_error)
                 oldest = next(iter(self._unanswered.values()), None)
                 reason = self._down_reason
                 if self._is_open:

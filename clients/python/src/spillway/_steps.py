@@ -15,6 +15,9 @@ A mistake of the program, a refused save and a cancellation end the attempt at o
 gives the item back first waits until no other call is active, because its exception would make a
 `TaskGroup` cancel the running steps. So concurrent branches get as far as they can, and the
 earliest of their times counts.
+
+A sleep must not hide a step that fails beside it. So if a call has raised before the item was given
+back, any error of the function but the interruption is still a failure.
 """
 
 import asyncio
@@ -102,6 +105,16 @@ class Steps:
         """Returns whether the function's result or error is ignored."""
         return self._ending is not None
 
+    def fail(self, error: BaseException) -> bool:
+        """The function has raised this. Returns whether that counts."""
+        is_group = isinstance(error, BaseExceptionGroup) and error.subgroup(Exception) is not None
+        is_error = is_group or isinstance(error, Exception)
+        with self.host.lock:
+            self._end("The function has failed.", None)
+            if is_error and self._has_failed_call and not isinstance(self._ending, pb.Settle):
+                self._ending = None
+            return self._ending is None
+
     def cursor(self) -> Any:
         if isinstance(self._ending, pb.Settle) and self._ending.HasField("reject"):
             raise Interrupted(self._reason)
@@ -146,7 +159,7 @@ class Steps:
             except WaitUntil as wait:
                 self._wakes_epoch_ms.append(epoch_ms := wait.epoch_ms)
             except Exception:
-                self._has_failed_call = True
+                self._has_failed_call |= self._reason is None
                 raise
         try:
             while True:

@@ -390,8 +390,8 @@ class _WorkStream(Stream):
                 traced.ticket = attempt.ticket
                 try:
                     yield settle
-                except BaseException:
-                    if self.is_inherited() or not attempt._is_over():
+                except BaseException as error:
+                    if self.is_inherited() or attempt._fail(error):
                         raise
         except BaseException as error:
             if self.is_inherited():

@@ -275,7 +275,8 @@ class _Runner(_WorkStream):
             try:
                 yield settle
             except BaseException as error:
-                self.error = None if isinstance(error, RejectError) or attempt._is_over() else error
+                is_unexpected = attempt._fail(error) and not isinstance(error, RejectError)
+                self.error = error if is_unexpected else None
                 raise
 
     @contextmanager

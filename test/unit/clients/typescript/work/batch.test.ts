@@ -146,6 +146,17 @@ describe("a parent ends", () => {
 });
 
 describe("a parent", () => {
+  test("passes a slow child with smaller pages, once it has not moved for 10 s", async () => {
+    const demands = { mails: { queue: { maxItems: 20 } } };
+    const firstIsSlow = (at: unknown) => ({ delayMs: at === 0 ? hourMs : 0 });
+    const { worker, after, mails, batchId } = await start(upTo(20), firstIsSlow, { demands });
+    worker("mails", () => null);
+    await after(9_000);
+    expect(await mails.lookupBatch(batchId)).toMatchObject({ added: 10, open: 1 });
+    await after(5_000);
+    expect(await mails.lookupBatch(batchId)).toMatchObject({ added: 20, open: 1 });
+  });
+
   test("repeats and skips no child when its source fails, or changes", async () => {
     const cursors: unknown[] = [];
     const source = (after = 0) => {

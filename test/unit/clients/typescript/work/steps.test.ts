@@ -264,6 +264,30 @@ describe("a sleep", () => {
     );
     expect(await status()).toMatchObject({ state: "delayed", failedAttempts: 1 });
   });
+
+  test("does not hide it if the function cleans up until the sleep has interrupted", async () => {
+    const { status } = await start(async ({ sleep, step }) => {
+      const wait = sleep("wait", hourMs);
+      try {
+        await Promise.all([wait, step("fail", () => Promise.reject(new RejectError("NO", "No.")))]);
+      } finally {
+        await Promise.allSettled([wait]);
+      }
+    });
+    expect(await status()).toMatchObject({ state: "dead", outcome: { error: { code: "NO" } } });
+  });
+
+  test("is undone by no other error, and follows a failure that was caught", async () => {
+    const works: Job[] = [
+      ({ sleep }) => sleep("wait", hourMs).catch(() => Promise.reject(later())),
+      ({ sleep, step }) =>
+        step("fail", () => Promise.reject(later())).catch(() => sleep("wait", hourMs)),
+    ];
+    for (const work of works) {
+      const { status } = await start(work);
+      expect(await status()).toMatchObject({ state: "delayed", failedAttempts: 0 });
+    }
+  });
 });
 
 describe("saves", () => {
@@ -307,6 +331,24 @@ describe("saves", () => {
     });
     await confirm({ code, retryAfterMs: 5_000 });
     expect([link.settled, ran, host.warnings]).toMatchObject([[settlement], ["a"], []]);
+  });
+
+  test("of running steps come before a failure, which waits for no sleep", async () => {
+    const slow = Promise.withResolvers<number>();
+    const rest = { name: "rest", untilEpochMs: 9e12 };
+    const work: Job = ({ step, sleep }) =>
+      Promise.all([
+        sleep("rest", 1),
+        step("slow", () => slow.promise),
+        step("fail", () => Promise.reject(later())),
+      ]);
+    const { link, saves, quiet, confirm } = await deliver(work, JSON.stringify({ steps: [rest] }));
+    expect(link.settled).toEqual([]);
+    slow.resolve(1);
+    await quiet();
+    await confirm();
+    expect(saves()).toEqual([{ steps: [rest, { name: "slow", result: 1 }] }]);
+    expect(link.settled).toMatchObject([{ case: "fail" }]);
   });
 
   test("do not outlast their stream, and the slot is free again", async () => {
