@@ -18,6 +18,7 @@ jobs:
           - chart
           - cluster
           - frameworks
+          - newsletter
           - pages
           - pods-install
           - pods-load
@@ -28,7 +29,6 @@ jobs:
           - pods-sessions
           - pods-three-nodes
           - postgres
-          - newsletter
           - python-servers
           - release
           - seeds

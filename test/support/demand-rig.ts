@@ -12,6 +12,7 @@ import {
   ToDemandSchema,
   type ToProvider,
 } from "../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { ItemFilter } from "../../sidecar/work/items/item-filter.ts";
 import type {
   AddOptions,
   Bulk,
@@ -19,7 +20,6 @@ import type {
   DemandEffect,
   DemandInput,
   DemandReply,
-  ItemFilter,
   WorkPeer,
 } from "../../sidecar/work/queue/demand-events.ts";
 import { DemandQueue } from "../../sidecar/work/queue/demand-queue.ts";

@@ -10,7 +10,7 @@ import { batchRetentionMs, stalledLimits } from "../items/batches.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
 import type { FailureGroup } from "../items/failure-counts.ts";
 import { kindLimits } from "../items/kinds.ts";
-import type { ItemFilter } from "../queue/demand-events.ts";
+import type { ItemFilter } from "../items/item-filter.ts";
 import { type Row, rowIdOf } from "../window/index.ts";
 import { callOf, type DemandTable } from "./demand-table.ts";
 import { DatabaseError } from "./problems.ts";

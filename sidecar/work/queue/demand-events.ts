@@ -6,6 +6,7 @@ import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/w
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import type { ItemCounts } from "../../reports/demand-report.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
+import type { ItemFilter } from "../items/item-filter.ts";
 import type { ItemInfo, ItemState, SystemCode } from "../core/item.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
@@ -69,20 +70,9 @@ export interface AddOptions {
   readonly withoutOutcome?: boolean;
 }
 
-/** Selects the items that match all given fields. work.proto of spillway.app.v1 describes them. */
-export interface ItemFilter {
-  readonly state?: ItemState | undefined;
-  readonly kind?: string | undefined;
-  readonly batch?: string | undefined;
-  readonly fairnessKey?: string | undefined;
-  readonly code?: string | undefined;
-  readonly olderThanMs?: number | undefined;
-  readonly tickets?: readonly string[] | undefined;
-}
-
 export const bulkActions = ["count", "cancel", "redrive", "discard"] as const;
 
-/** Counts or changes one slice of the items that match a filter. See `Bulk` in that file. */
+/** Counts or changes one slice of the items that match a filter. See `Bulk` in work.proto. */
 export interface Bulk {
   readonly action: (typeof bulkActions)[number];
   readonly filter: ItemFilter;

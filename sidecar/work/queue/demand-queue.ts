@@ -71,7 +71,7 @@ import { addContinuation, renewLeases, restoreRecords } from "./restore.ts";
 import type { RestoredRecord } from "../items/state-records.ts";
 import type { Age } from "../items/age-index.ts";
 import { DemandCalls } from "./demand-calls.ts";
-import type { DemandEffect, DemandInput, DemandReply, ItemFilter } from "./demand-events.ts";
+import type { DemandEffect, DemandInput, DemandReply } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
 import { handleMessage } from "./demand-protocol.ts";
@@ -92,7 +92,7 @@ import {
 import { sameContract } from "../core/contract-cache.ts";
 import { failureOf, lastAttempts } from "../items/item-attempts.ts";
 import { cancelItem, changeItems, redriveItem } from "./item-changes.ts";
-import { candidatesOf, matchesFilter } from "./item-search.ts";
+import { candidatesOf, type ItemFilter, matchesFilter } from "../items/item-filter.ts";
 import { Paging } from "./paging.ts";
 import { toRecord } from "./item-record.ts";
 import { itemInfoOf, ticketOf } from "../items/item-snapshot.ts";

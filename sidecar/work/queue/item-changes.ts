@@ -7,7 +7,12 @@ import { noItems } from "../items/kinds.ts";
 import { fitsShare, recordRefusal } from "./batch-calls.ts";
 import type { Bulk, BulkSlice, DemandReply } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
-import { candidatesOf, matchesFilter, maxScannedItems, validateFilter } from "./item-search.ts";
+import {
+  candidatesOf,
+  matchesFilter,
+  maxScannedItems,
+  validateFilter,
+} from "../items/item-filter.ts";
 import { fullRetryMs, isWithin, keyFullRefusal, limitRefusal } from "./queue-full.ts";
 
 /** A slice of a bulk call changes at most this many items, because the queue stands still. */

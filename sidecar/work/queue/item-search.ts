@@ -1,37 +1,14 @@
 /**
- * Finds items by a filter. Payloads are never read.
- *
- * A program's lists and bulk calls go through one queue by sequence. The next primary has the same
- * sequences, so their cursors outlive a failover, and no item is met twice.
- *
- * The console lists all queues of a node, the newest first. Each queue has an index for each state,
- * and a search merges those that it needs. So a rare state is found at once, even in a busy queue.
+ * Lists the items of a node's queues, the newest first. Each queue has an index for each state, and
+ * a search merges those that it needs. So a rare state is found at once, however busy the queue is.
+ * Payloads are never read.
  */
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import { type Age, isOlder } from "../items/age-index.ts";
-import type { ItemFilter } from "./demand-events.ts";
 import type { DemandQueue } from "./demand-queue.ts";
-import { failedAtMs } from "../items/failure-counts.ts";
-import type { ItemStore } from "../items/item-store.ts";
 import { failureOf, lastAttempts } from "../items/item-attempts.ts";
-import { hasCode } from "../items/message-groups.ts";
-import { validateKind } from "../../../runtime/pure/item-key.ts";
-import {
-  invalid,
-  validateBatchId,
-  validateNumber,
-  validateString,
-} from "../core/field-validation.ts";
-import { maxEpochMs } from "../core/limits.ts";
-import { invalidTicket, type WorkRefusal } from "../core/refusal.ts";
-import { isTicket } from "../core/ticket.ts";
-import { Item, itemStates, type KnownItem } from "../core/item.ts";
-
-/** The most tickets that a filter may name. */
-export const maxFilterTickets = 1_000;
-
-/** The most items that one search looks at, because the queues stand still meanwhile. */
-export const maxScannedItems = 10_000;
+import { type ItemFilter, matchesFilter, maxScannedItems } from "../items/item-filter.ts";
+import { itemStates, type KnownItem } from "../core/item.ts";
 
 /** A filter, and what else a person may search for. */
 export interface ItemSearch extends Omit<ItemFilter, "tickets"> {
@@ -59,42 +36,6 @@ interface Source<Q> {
   readonly rest: Iterator<KnownItem, undefined>;
   item: KnownItem;
   heapIndex: number;
-}
-
-export function validateFilter(filter: ItemFilter): WorkRefusal | undefined {
-  const { kind, batch, fairnessKey, code, olderThanMs = 0, tickets } = filter;
-  return (
-    invalid(validateKind(kind || undefined)) ??
-    (batch === undefined ? undefined : validateBatchId(batch)) ??
-    validateString("fairnessKey", fairnessKey || undefined) ??
-    validateString("code", code) ??
-    validateNumber("olderThan in ms", Math.ceil(olderThanMs), 0, maxEpochMs) ??
-    // An empty list would be no filter at all in a message.
-    validateNumber("The number of tickets", tickets?.length, 1, maxFilterTickets) ??
-    (tickets?.every(isTicket) === false ? invalidTicket : undefined)
-  );
-}
-
-/** The items that a filter can match and whose sequences are above `after`, in their order. */
-export function candidatesOf(store: ItemStore, { tickets }: ItemFilter, after: number) {
-  if (tickets === undefined) return store.after(after);
-  const items = new Set(tickets.flatMap((it) => store.byTicket(it) ?? []));
-  const later = [...items].filter(({ sequence }) => sequence > after);
-  return later.sort((one, other) => one.sequence - other.sequence);
-}
-
-/** Tests all fields of a filter but its tickets. */
-export function matchesFilter(item: KnownItem, filter: ItemFilter, nowMs: number): boolean {
-  const { state, kind, batch, fairnessKey, code, olderThanMs } = filter;
-  return (
-    (state === undefined || item.state === state) &&
-    (kind === undefined || (item.kind ?? "") === kind) &&
-    (batch === undefined || item.batch === batch) &&
-    (fairnessKey === undefined || (item.fairnessKey ?? "") === fairnessKey) &&
-    (!olderThanMs ||
-      (item instanceof Item ? failedAtMs(item) : item.atMs) <= nowMs - olderThanMs) &&
-    (code === undefined || hasCode(failureOf(item), code))
-  );
 }
 
 /** @param queues by their owners, which the result names. */

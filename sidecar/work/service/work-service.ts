@@ -6,7 +6,8 @@ import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_p
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { ResolvedContract } from "../../contract/contract.ts";
 import type { PulledItem, Settlement } from "../provider/capability-events.ts";
-import type { AddOptions, Bulk, BulkSlice, ItemFilter } from "../queue/demand-events.ts";
+import type { ItemFilter } from "../items/item-filter.ts";
+import type { AddOptions, Bulk, BulkSlice } from "../queue/demand-events.ts";
 import type { ItemInfo, ItemState } from "../core/item.ts";
 import type { NotReadyReason } from "../core/not-ready-reason.ts";
 import type { ItemPage } from "../core/snapshot.ts";
@@ -14,7 +15,8 @@ import type { ReasonCode } from "./reason-code.ts";
 import type { Result } from "../../refusals/refusal.ts";
 
 export type { PulledItem, Settlement } from "../provider/capability-events.ts";
-export type { AddOptions, Bulk, ItemFilter } from "../queue/demand-events.ts";
+export type { ItemFilter } from "../items/item-filter.ts";
+export type { AddOptions, Bulk } from "../queue/demand-events.ts";
 export type { ApplicationErrorInfo, ItemInfo, ItemState, Outcome } from "../core/item.ts";
 export type { NotReadyReason } from "../core/not-ready-reason.ts";
 

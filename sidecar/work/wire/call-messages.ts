@@ -9,9 +9,9 @@ import { apiLimits } from "../../http/limits.ts";
 import { itemStates } from "../core/item.ts";
 import { refusalIf, refused, type WorkResult } from "../core/refusal.ts";
 import { noItems } from "../items/kinds.ts";
-import { type Bulk, bulkActions, type BulkSlice, type ItemFilter } from "../queue/demand-events.ts";
+import { type Bulk, bulkActions, type BulkSlice } from "../queue/demand-events.ts";
 import { validateBulk } from "../queue/item-changes.ts";
-import { validateFilter } from "../queue/item-search.ts";
+import { type ItemFilter, validateFilter } from "../items/item-filter.ts";
 import type { ItemsQuery } from "../service/work-service.ts";
 
 export function filterMessage({ tickets = [], ...fields }: ItemFilter): FilterMessage {

@@ -17,7 +17,7 @@ import type {
 } from "../../../sidecar/work/provider/capability-events.ts";
 import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
-import type { SimWorker } from "../replication/sim-worker.ts";
+import type { JobWorker } from "../replication/dependencies.ts";
 import { type Families, type Member, requestOf } from "./families.ts";
 
 /** A stall outlasts this, so that the item is granted again meanwhile. */
@@ -29,7 +29,7 @@ const error = { code: "SIM", message: "it failed", retryable: true, details: "" 
 /** The calls of a program to the queue of its children. */
 export interface BatchCalls {
   /** It responds once, and with undefined if the queue is away. */
-  batch(from: SimWorker, call: BatchCall, respond: (reply?: DemandReply) => void): void;
+  batch(from: JobWorker, call: BatchCall, respond: (reply?: DemandReply) => void): void;
 }
 
 interface Checkpoint {
@@ -49,7 +49,7 @@ function* waitFor<T>(start: (resume: (value?: T) => void) => void): Steps<T | un
 }
 
 export class Attempt {
-  readonly #worker: SimWorker;
+  readonly #worker: JobWorker;
   readonly #item: PulledItem;
   readonly #member: Member;
   readonly #checkpoint: Checkpoint;
@@ -59,7 +59,7 @@ export class Attempt {
   #hasWorked = false;
 
   constructor(
-    worker: SimWorker,
+    worker: JobWorker,
     item: PulledItem,
     { families, calls, random }: { families: Families; calls: BatchCalls; random: SeededRandom },
   ) {

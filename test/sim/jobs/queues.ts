@@ -3,10 +3,9 @@ import type { BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Bulk, DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 import type { CallInput } from "../../support/demand-rig.ts";
 import { ConnectedPod } from "../replication/connected-pod.ts";
-import type { Dependencies } from "../replication/dependencies.ts";
+import type { Dependencies, JobWorker } from "../replication/dependencies.ts";
 import type { SimDemand } from "../replication/sim-demand.ts";
 import { SimPod } from "../replication/sim-pod.ts";
-import type { SimWorker } from "../replication/sim-worker.ts";
 import type { TableRun } from "../table/scenario.ts";
 import { databaseId } from "../table/table-pod.ts";
 import { Violation } from "../work/observed.ts";
@@ -22,8 +21,8 @@ export interface JobsQueue extends BatchCalls {
   /** It tries until the queue has the parent. */
   add(parent: Member): void;
   /** This call and the next may be lost. */
-  bulk(from: SimWorker, bulk: Bulk): void;
-  setPaused(from: SimWorker, isPaused: boolean): void;
+  bulk(from: JobWorker, bulk: Bulk): void;
+  setPaused(from: JobWorker, isPaused: boolean): void;
 }
 
 export class ReplicatedQueue implements JobsQueue {
@@ -54,16 +53,16 @@ export class ReplicatedQueue implements JobsQueue {
     pod.run(() => pod.call(input, ({ kind }) => kind === "added" && again()));
   }
 
-  batch(from: SimWorker, batch: BatchCall, respond: Respond): void {
+  batch(from: JobWorker, batch: BatchCall, respond: Respond): void {
     const input = { type: "batch", batch, contractTag: 0 } as const;
     callPrimary(this.#dependencies, from, input, respond);
   }
 
-  bulk(from: SimWorker, bulk: Bulk): void {
+  bulk(from: JobWorker, bulk: Bulk): void {
     callPrimary(this.#dependencies, from, { type: "bulk", bulk });
   }
 
-  setPaused(from: SimWorker, isPaused: boolean): void {
+  setPaused(from: JobWorker, isPaused: boolean): void {
     callPrimary(this.#dependencies, from, { type: "setPaused", isPaused });
   }
 }
@@ -84,7 +83,7 @@ export class TableQueue implements JobsQueue {
     this.#run.dependencies.table.insert(row).commit();
   }
 
-  batch(from: SimWorker, call: BatchCall, respond: Respond): void {
+  batch(from: JobWorker, call: BatchCall, respond: Respond): void {
     const { network, table, world } = this.#run.dependencies;
     const once = withTimeout(from, respond);
     world.after(network.delayMs(), () => {
@@ -95,7 +94,7 @@ export class TableQueue implements JobsQueue {
   }
 
   /** The primary visits the rows that the filter finds, and its queue tests them again. */
-  bulk(_: SimWorker, bulk: Bulk): void {
+  bulk(_: JobWorker, bulk: Bulk): void {
     const { table } = this.#run.dependencies;
     const { action, filter } = bulk;
     if (action === "cancel" && filter.batch !== undefined) table.cancelBatch(filter.batch);
@@ -108,7 +107,7 @@ export class TableQueue implements JobsQueue {
     }
   }
 
-  setPaused(from: SimWorker, isPaused: boolean): void {
+  setPaused(from: JobWorker, isPaused: boolean): void {
     callPrimary(this.#run.dependencies, from, { type: "setPaused", isPaused });
   }
 }
@@ -116,7 +115,7 @@ export class TableQueue implements JobsQueue {
 /** Calls the pod that the worker takes for the primary, which may have been deposed. */
 function callPrimary(
   dependencies: Dependencies,
-  from: SimWorker,
+  from: JobWorker,
   input: CallInput,
   respond?: Respond,
 ): void {
@@ -134,7 +133,7 @@ function callPrimary(
   });
 }
 
-function withTimeout({ world }: SimWorker, respond: Respond): Respond {
+function withTimeout({ world }: JobWorker, respond: Respond): Respond {
   let hasEnded = false;
   const once: Respond = (reply) => {
     if (hasEnded) return;

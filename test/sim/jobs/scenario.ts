@@ -8,10 +8,9 @@ import { queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { Promises } from "../replication/checkers.ts";
 import { DedicatedDemand } from "../replication/dedicated-demand.ts";
-import type { Dependencies } from "../replication/dependencies.ts";
+import type { Dependencies, JobWorker } from "../replication/dependencies.ts";
 import { CutNetwork } from "../replication/partitioned-network.ts";
 import { SimDemand } from "../replication/sim-demand.ts";
-import type { SimWorker } from "../replication/sim-worker.ts";
 import { type SimResult, violationOf } from "../result.ts";
 import { TableRun } from "../table/scenario.ts";
 import { Violation } from "../work/observed.ts";
@@ -42,7 +41,7 @@ class JobsRun {
   readonly #random: SeededRandom;
   readonly #families: Families;
   readonly #queue: JobsQueue;
-  readonly #workers: SimWorker[] = [];
+  readonly #workers: JobWorker[] = [];
   /** A pause may arrive late, so the administrator goes on resuming. */
   #mayBePaused = false;
 

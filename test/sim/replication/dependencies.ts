@@ -1,12 +1,15 @@
 import { type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import type { WorkContract } from "../../../sidecar/contract/work-contract.ts";
 import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
-import type { PulledItem } from "../../../sidecar/work/provider/capability-events.ts";
+import type {
+  CapabilityReply,
+  PulledItem,
+  Settlement,
+} from "../../../sidecar/work/provider/capability-events.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
-import type { CutNetwork } from "./partitioned-network.ts";
+import type { CutNetwork, SimProcess } from "./partitioned-network.ts";
 import type { Promises } from "./checkers.ts";
-import type { SimWorker } from "./sim-worker.ts";
 
 /** What all processes of one run share. */
 export interface Dependencies {
@@ -32,8 +35,8 @@ export interface Dependencies {
   readonly recordMs: number;
   /** It runs the items that have a kind. Each worker adds itself to `workers`. */
   readonly program?: {
-    readonly workers: SimWorker[];
-    run(worker: SimWorker, item: PulledItem): void;
+    readonly workers: JobWorker[];
+    run(worker: JobWorker, item: PulledItem): void;
   };
 }
 
@@ -60,4 +63,10 @@ export function carried<Desc extends DescMessage>(
   message: MessageShape<Desc>,
 ): MessageShape<Desc> {
   return isEncoded ? fromBinary(schema, toBinary(schema, message)) : message;
+}
+
+/** A worker, as the program that runs on it sees it. */
+export interface JobWorker extends SimProcess {
+  readonly primaryId: string | undefined;
+  act(lease: string, action: Settlement, onReply?: (reply: CapabilityReply) => void): void;
 }

@@ -17,7 +17,7 @@ import { afterOtherRequests } from "../../../http/server/request-batching.ts";
 import { refusal, type Result } from "../../../refusals/refusal.ts";
 import { itemStates } from "../../core/item.ts";
 import { noItems, totalOf } from "../../items/kinds.ts";
-import { maxFilterTickets } from "../../queue/item-search.ts";
+import { maxFilterTickets } from "../../items/item-filter.ts";
 import type { Bulk, BulkResult, WorkService } from "../../service/work-service.ts";
 import { parseWait } from "./add-options.ts";
 import { batchIdSchema, filterFields, type FilterInput, parseFilter } from "./item-filter.ts";

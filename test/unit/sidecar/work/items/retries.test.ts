@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { ItemFilter } from "../../../../../sidecar/work/queue/demand-events.ts";
+import type { ItemFilter } from "../../../../../sidecar/work/items/item-filter.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { restoreAtOnce, recordsOf, restoreQueue } from "../../../../support/queue-steps.ts";
 

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { Bulk, ItemFilter } from "../../../../../sidecar/work/queue/demand-events.ts";
+import type { ItemFilter } from "../../../../../sidecar/work/items/item-filter.ts";
+import type { Bulk } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { validateBulk } from "../../../../../sidecar/work/queue/item-changes.ts";
 import { addPage } from "../../../../support/batch-pages.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";

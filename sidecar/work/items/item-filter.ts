@@ -1,0 +1,74 @@
+/**
+ * The one filter of lists, counts and bulk calls. Payloads are never read.
+ *
+ * These calls go through a queue by sequence. The next primary has the same sequences, so their
+ * cursors outlive a failover, and no item is met twice.
+ */
+import { validateKind } from "../../../runtime/pure/item-key.ts";
+import {
+  invalid,
+  validateBatchId,
+  validateNumber,
+  validateString,
+} from "../core/field-validation.ts";
+import { maxEpochMs } from "../core/limits.ts";
+import { invalidTicket, type WorkRefusal } from "../core/refusal.ts";
+import { isTicket } from "../core/ticket.ts";
+import { Item, type ItemState, type KnownItem } from "../core/item.ts";
+import { failedAtMs } from "./failure-counts.ts";
+import { failureOf } from "./item-attempts.ts";
+import type { ItemStore } from "./item-store.ts";
+import { hasCode } from "./message-groups.ts";
+
+/** The most tickets that a filter may name. */
+export const maxFilterTickets = 1_000;
+
+/** The most items that one search looks at, because the queues stand still meanwhile. */
+export const maxScannedItems = 10_000;
+
+/** Selects the items that match all given fields. work.proto of spillway.app.v1 describes them. */
+export interface ItemFilter {
+  readonly state?: ItemState | undefined;
+  readonly kind?: string | undefined;
+  readonly batch?: string | undefined;
+  readonly fairnessKey?: string | undefined;
+  readonly code?: string | undefined;
+  readonly olderThanMs?: number | undefined;
+  readonly tickets?: readonly string[] | undefined;
+}
+
+export function validateFilter(filter: ItemFilter): WorkRefusal | undefined {
+  const { kind, batch, fairnessKey, code, olderThanMs = 0, tickets } = filter;
+  return (
+    invalid(validateKind(kind || undefined)) ??
+    (batch === undefined ? undefined : validateBatchId(batch)) ??
+    validateString("fairnessKey", fairnessKey || undefined) ??
+    validateString("code", code) ??
+    validateNumber("olderThan in ms", Math.ceil(olderThanMs), 0, maxEpochMs) ??
+    // An empty list would be no filter at all in a message.
+    validateNumber("The number of tickets", tickets?.length, 1, maxFilterTickets) ??
+    (tickets?.every(isTicket) === false ? invalidTicket : undefined)
+  );
+}
+
+/** The items that a filter can match and whose sequences are above `after`, in their order. */
+export function candidatesOf(store: ItemStore, { tickets }: ItemFilter, after: number) {
+  if (tickets === undefined) return store.after(after);
+  const items = new Set(tickets.flatMap((it) => store.byTicket(it) ?? []));
+  const later = [...items].filter(({ sequence }) => sequence > after);
+  return later.sort((one, other) => one.sequence - other.sequence);
+}
+
+/** Tests all fields of a filter but its tickets. */
+export function matchesFilter(item: KnownItem, filter: ItemFilter, nowMs: number): boolean {
+  const { state, kind, batch, fairnessKey, code, olderThanMs } = filter;
+  return (
+    (state === undefined || item.state === state) &&
+    (kind === undefined || (item.kind ?? "") === kind) &&
+    (batch === undefined || item.batch === batch) &&
+    (fairnessKey === undefined || (item.fairnessKey ?? "") === fairnessKey) &&
+    (!olderThanMs ||
+      (item instanceof Item ? failedAtMs(item) : item.atMs) <= nowMs - olderThanMs) &&
+    (code === undefined || hasCode(failureOf(item), code))
+  );
+}
