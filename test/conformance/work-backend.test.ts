@@ -84,7 +84,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     capability(({ value }) => ({ value: `${value}!` }));
     const done = { state: "done", attempts: 1, failedAttempts: 0, outcome: await outcome };
     const found = await Promise.all(Array.from({ length: 100 }, () => queue.lookup(ticket)));
-    expect(found).toEqual(Array(100).fill(done));
+    expect(found).toMatchObject(Array(100).fill({ ...done, id: ticket }));
     expect([await queue.lookup("?"), await queue.lookup("x".repeat(2 ** 25))]).toEqual([
       undefined,
       undefined,
