@@ -82,6 +82,8 @@ function responseTo(method: string, url: string): [number, Json] {
       const reason = { code: "NO_PROVIDER", message: "no provider is connected", facts: {} };
       return [200, { state: "ready", reasons: [reason] }];
     }
+    case "POST /v1/ops-tokens":
+      return [200, { token: "1.token", expiresInSeconds: 900 }];
     case "POST /v1/demands/thumbnails/redrive":
       return [200, { changed: 2, skipped: 0, isFull: false }];
     case "POST /v1/demands/thumbnails/items":

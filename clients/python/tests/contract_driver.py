@@ -18,7 +18,7 @@ import spillway
 setup = json.loads(sys.argv[1])
 worker = spillway.Worker(socket=setup["workerSocket"], grace_seconds=0)
 tickets: dict[str, spillway.AsyncTicket[Any]] = {}
-children = spillway.Demand(setup["name"], socket=setup["workerSocket"])
+children = spillway.Demand(setup["name"], socket=setup["producerSocket"])
 stdout_lock = threading.Lock()
 
 

@@ -51,11 +51,18 @@ test("exactly the routes of items and of search refuse a call without a token", 
     return lines.filter((_, index) => codes[index] === "UNAUTHENTICATED");
   };
   expect((await refusedWith()).toSorted()).toEqual([
+    "GET /v1/demands/x/batches/x",
+    "GET /v1/demands/x/counts",
     "GET /v1/queues/error-messages",
     "GET /v1/queues/items",
     "GET /v1/queues/items/x",
     "GET /v1/queues/items/x/payloads",
+    "POST /v1/demands/x/cancel",
+    "POST /v1/demands/x/discard",
     "POST /v1/demands/x/lift-holds",
+    "POST /v1/demands/x/pause",
+    "POST /v1/demands/x/redrive",
+    "POST /v1/demands/x/resume",
     "POST /v1/queues/changes",
     "POST /v1/tiers/x/search",
   ]);
