@@ -108,11 +108,11 @@ describe("a namespace as the console's source", () => {
   });
 
   test("at most 100 pods are queried, those of the open Demand first", async () => {
-    const { source, kubelet, addPod } = await shop();
+    const { source, soon, kubelet, addPod } = await shop();
     for (let index = 0; index < 100; index++) await addPod(`other-${index}`, "other");
     const { endpoints, silent } = await source.endpoints();
     expect([endpoints.length, silent.at(-1)?.pod]).toEqual([100, "web-0"]);
-    await eventually(async () => (await source.status()).silent.length === 2);
+    await soon(async () => expect((await source.status()).silent).toHaveLength(2));
     expect(new Set(kubelet.requestedForwards).size).toBe(100);
     expect((await source.status()).problems.map(({ code }) => code)).toContain("NOT_ALL_ASKED");
     expect((await source.endpoints("thumbs")).endpoints).toMatchObject([{ name: "web-0" }]);
