@@ -61,7 +61,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     firstSeed: 150,
     file: "sidecar/work/queue/restore.ts",
     from: "store.retainedKeys.restore(restored);",
-    to: "continue;",
+    to: "undefined;",
   },
   {
     name: "delayed-item-leaves-its-key",
@@ -84,7 +84,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     checker: "schedule",
     file: "sidecar/work/queue/restore.ts",
     from: "schedules.restore(restored);",
-    to: "continue;",
+    to: "undefined;",
   },
   {
     name: "missed-time-is-skipped",
