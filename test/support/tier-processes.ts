@@ -40,6 +40,8 @@ export interface TierPlan {
   readonly volumeOf?: (name: string) => string | undefined;
   /** Leaves the proxies out, so `cut` does nothing. @default false */
   readonly isDirect?: boolean;
+  /** How often `ready` asks the pods. @default 200 */
+  readonly probeMs?: number;
   /** The name of a second tier with the same settings, which fronts do not share. @default none */
   readonly unsharedTier?: string;
 }
@@ -222,7 +224,10 @@ export class TierProcesses {
       }
       return true;
     };
-    await eventually(check, { what: "the readiness of the relief pods", intervalMs: 200 });
+    await eventually(check, {
+      what: "the readiness of the relief pods",
+      intervalMs: this.#plan.probeMs ?? 200,
+    });
   }
 
   /** Waits until each member is the primary of about its share of the partitions. */

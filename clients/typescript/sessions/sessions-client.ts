@@ -8,6 +8,9 @@
  * The sidecar may carry out overlapping commands in any order. So a change of a session is sent
  * only when the one before has ended: a delete must not overtake the write that came before it.
  *
+ * A change that times out after it was sent has an unknown outcome. So its timer starts again then,
+ * and outlasts the sidecar's own.
+ *
  * A stream is opened only while calls wait. If it ends, the changes that were pending fail, because
  * they may have taken effect and a repeat could undo a later change. Reads, and calls that were
  * never sent, wait for the next stream, as long as a restart of the sidecar takes.
@@ -38,12 +41,22 @@ export type SessionResponse =
 /** How long a call waits for an absent sidecar. A restarting sidecar listens within a second. */
 export const restart = { waitMs: 3_000, retryMs: 50 } as const;
 
+/** The sidecar responds to a change within 10 s. */
+const sentChangeTimeoutMs = 11_000;
+
 /** The message for a call that `close` has aborted. */
 export const closedMessage = "the SessionCacheManager was closed before the sidecar answered.";
 
 /** The message for a sidecar that is stuck. */
 export function timedOut(timeoutMs: number): string {
   return `the sidecar did not answer within ${formatDurationMs(timeoutMs)}.`;
+}
+
+function notSent(timeoutMs: number): string {
+  return (
+    `the change has waited for earlier calls for ${formatDurationMs(timeoutMs)}. Nothing was ` +
+    "changed. Send fewer calls at once, or raise the CPU in relief.pods.resources."
+  );
 }
 
 /** The message for a sidecar that is absent. */
@@ -63,6 +76,7 @@ interface Call {
   readonly sizeBytes: number;
   readonly share: Share;
   readonly startedAtMs: number;
+  readonly isChange: boolean;
   readonly resolve: (response: SessionResponse) => void;
   /** Undefined once the call has been resolved. */
   timer: NodeJS.Timeout | undefined;
@@ -91,12 +105,12 @@ export class SessionsClient {
   }
 
   /**
-   * Calls after the earlier changes of the session have ended. That wait counts towards
-   * `timeoutMs`.
+   * Calls after the earlier changes of the session have ended.
+   * @param timeoutMs until the change is sent, including that wait.
    */
   async change(id: string, kind: CommandKind, timeoutMs: number): Promise<SessionResponse> {
     const startedAtMs = performance.now();
-    const call = () => this.call(kind, timeoutMs, startedAtMs);
+    const call = () => this.#call(kind, timeoutMs, { startedAtMs, isChange: true });
     const change = this.#lastChanges.get(id)?.then(call) ?? call();
     this.#lastChanges.set(id, change);
     const response = await change;
@@ -110,11 +124,16 @@ export class SessionsClient {
   }
 
   /** Never rejects. */
-  call(
+  call(kind: CommandKind, timeoutMs: number): Promise<SessionResponse> {
+    return this.#call(kind, timeoutMs, { startedAtMs: performance.now(), isChange: false });
+  }
+
+  #call(
     kind: CommandKind,
     timeoutMs: number,
-    startedAtMs = performance.now(),
+    { startedAtMs, isChange }: Pick<Call, "startedAtMs" | "isChange">,
   ): Promise<SessionResponse> {
+    const timeoutMessage = isChange ? notSent : timedOut;
     return new Promise((resolve) => {
       // Whole milliseconds, because Node keeps a list of timers for each duration.
       const remainingMs = Math.max(0, Math.ceil(startedAtMs + timeoutMs - performance.now()));
@@ -124,11 +143,13 @@ export class SessionsClient {
         sizeBytes: kind.case === "write" ? (kind.value.value?.length ?? 0) : 0,
         share: kind.case === "write" || kind.case === "touch" ? this.#writes : this.#lookups,
         startedAtMs,
+        isChange,
         resolve,
-        timer: setTimeout(() => fail(call, unavailable(timedOut(timeoutMs))), remainingMs),
+        timer: setTimeout(() => fail(call, unavailable(timeoutMessage(timeoutMs))), remainingMs),
       };
       call.share.waiting.add(call);
       if (this.#isClosed) fail(call, unavailable(closedMessage));
+      else if (remainingMs === 0) fail(call, unavailable(timeoutMessage(timeoutMs)));
       else if (this.#stream !== undefined) this.#sendWaiting(call.share);
       else if (this.#retryTimer === undefined) this.#connect();
     });
@@ -168,6 +189,7 @@ export class SessionsClient {
       share.commands += 1;
       share.bytes += call.sizeBytes;
       this.#pending.set(call.command.number, call);
+      if (call.isChange) restartTimer(call, sentChangeTimeoutMs);
       this.#stream?.send(call.command, call.sizeBytes);
     }
   }
@@ -214,6 +236,11 @@ export class SessionsClient {
 
 function unavailable(message: string): { readonly code: string; readonly message: string } {
   return { code: "SESSIONS_AWAY", message };
+}
+
+function restartTimer(call: Call, timeoutMs: number): void {
+  clearTimeout(call.timer);
+  call.timer = setTimeout(() => fail(call, unavailable(timedOut(timeoutMs))), timeoutMs);
 }
 
 function fail(call: Call, value: ReturnType<typeof unavailable>): void {

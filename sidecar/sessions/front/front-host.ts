@@ -186,7 +186,7 @@ export class FrontHost {
   }
 
   /**
-   * Resolves within 6 s, and never rejects.
+   * Resolves within 6 s, or within 10 s for a write that has been sent. It never rejects.
    * @param sessionId The id of the call's key. Without it the response is not cached.
    */
   call(call: Call, sessionId?: string): Promise<RouterResult> {

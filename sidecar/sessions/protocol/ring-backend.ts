@@ -37,6 +37,7 @@ export interface Disks {
 
 /** The dependencies of the ring's backend. */
 export interface RingBackendOptions {
+  readonly self: NodeId;
   readonly owner: Pick<Owner, "view" | "termOf">;
   readonly election: Pick<Election, "termOf">;
   /** This pod's own store. */
@@ -64,7 +65,10 @@ export class RingBackend implements Backend {
 
   constructor(options: RingBackendOptions) {
     this.#options = options;
-    this.#coordinator = new Coordinator(options.owner.view, (it) => options.election.termOf(it));
+    this.#coordinator = new Coordinator(options.owner.view, {
+      self: options.self,
+      termOf: (it) => options.election.termOf(it),
+    });
   }
 
   load({ key, term }: LoadRequest, nowMs: number): void {

@@ -12,8 +12,10 @@
  * A primary does not invalidate the front that writes. That front drops its entry before it sends
  * the write, and caches only the response to its last request for a key.
  *
- * A call must start well before its deadline, here and at the primary. Otherwise it is refused,
- * because a write that still runs when its caller gives up has an unknown outcome.
+ * A write that still runs when its caller gives up has an unknown outcome. So a call must start
+ * well before its deadline, here and at the primary, and is refused otherwise. A write that has
+ * been sent gets `overtimeMs` more. A pod that is short of CPU pauses and then responds, so a
+ * silent channel with such writes is given up later than others. It gets no new calls meanwhile.
  *
  * A front that *rests* lets its leases lapse. That only hides its entries, and it still confirms
  * invalidations. The next read is a miss, whose response shows all entries of that pod again.
@@ -101,14 +103,18 @@ export type RouterEffect =
 
 /** A channel that has entries, calls or a subscription renews its lease this often. */
 const renewMs = 400;
-/** A channel is given up when a request has waited this long and nothing has arrived. */
+/** A channel is silent when a request has waited this long and nothing has arrived. */
 const responseTimeoutMs = 1_500;
 /** Longer than a failover. */
 export const callTimeoutMs = 6_000;
 /** The last part of that time is left for a call that has started. */
 const runMs = 1_500;
+/** With `runMs`, it covers the longest quorum write (../ring/coordinator.ts) and its response. */
+const overtimeMs = 4_000;
 /** The pause after all pods have responded with "moved". */
 const retryMs = 25;
+/** Many calls pause for longer, or they would take the CPU time that an election needs. */
+const retryBudget = { msPerCall: 1, maxMs: 500 } as const;
 /** The entries whose time limits fall into one such interval are dropped together. */
 const limitStepMs = 250;
 
@@ -137,6 +143,8 @@ interface Channel {
   >;
   /** The requests that have a call, also one that was given up. */
   callCount: number;
+  /** Those of them that may change something. */
+  writeCount: number;
   /** The calls that wait for the window, the oldest first. */
   readonly waiting: Set<PendingCall>;
   /** A pod that is paused may accept a connection. Calls wait for its first response. */
@@ -159,6 +167,8 @@ export class Router {
   readonly #channels = new Map<NodeId, Channel>();
   /** The oldest first. */
   readonly #calls = new Map<number, PendingCall>();
+  /** The calls that are past their deadline, but were sent and may change something. */
+  readonly #overtime = new Map<number, PendingCall>();
   readonly #unsent = new Set<PendingCall>();
   /** The last request for each key, until its response. */
   readonly #lastRequests = new Map<string, number>();
@@ -169,6 +179,7 @@ export class Router {
   #window = Infinity;
   #lastRequest = 0;
   #retryAtMs = Infinity;
+  #noRetryBeforeMs = -Infinity;
   #effects: RouterEffect[] = [];
 
   constructor(epoch: Epoch) {
@@ -181,7 +192,9 @@ export class Router {
 
   nextDeadlineMs(): number {
     const [oldest] = this.#calls.values();
+    const [late] = this.#overtime.values();
     let deadlineMs = Math.min(oldest?.deadlineMs ?? Infinity, this.#retryAtMs);
+    deadlineMs = Math.min(deadlineMs, (late?.deadlineMs ?? Infinity) + overtimeMs);
     for (const channel of this.#channels.values()) {
       deadlineMs = Math.min(deadlineMs, timeoutAtMs(channel), nextRenewalMs(channel));
     }
@@ -191,6 +204,12 @@ export class Router {
   advance(nowMs: number): readonly RouterEffect[] {
     for (const pending of this.#calls.values()) {
       if (pending.deadlineMs > nowMs) break;
+      if (mayTakeEffect(pending)) this.#overtime.set(pending.id, pending);
+      else this.#giveUp(pending);
+      this.#calls.delete(pending.id);
+    }
+    for (const pending of this.#overtime.values()) {
+      if (pending.deadlineMs + overtimeMs > nowMs) break;
       this.#giveUp(pending);
     }
     for (const channel of this.#channels.values()) {
@@ -203,6 +222,8 @@ export class Router {
       this.#retryAtMs = Infinity;
       const unsent = [...this.#unsent];
       this.#unsent.clear();
+      this.#noRetryBeforeMs =
+        nowMs + Math.min(unsent.length * retryBudget.msPerCall, retryBudget.maxMs);
       for (const pending of unsent) this.#route(pending, nowMs);
     }
     if (this.#subscription?.advance(() => this.#lacksChannel, nowMs) === true)
@@ -265,6 +286,7 @@ export class Router {
       pod,
       requests: new Map(),
       callCount: 0,
+      writeCount: 0,
       waiting: new Set(),
       hasResponded: false,
       isLeaving: false,
@@ -312,13 +334,14 @@ export class Router {
     }
     this.#channels.clear();
     this.#subscription = undefined;
-    for (const pending of this.#calls.values()) this.#giveUp(pending);
+    for (const pending of [...this.#overtime.values(), ...this.#calls.values()])
+      this.#giveUp(pending);
   }
 
   #route(pending: PendingCall, nowMs: number): void {
-    if (!this.#calls.has(pending.id)) return;
+    if (!this.#calls.has(pending.id) && !this.#overtime.has(pending.id)) return;
     const { call, tried } = pending;
-    const channel = this.#channelFor(call, tried);
+    const channel = this.#channelFor(call, tried, nowMs);
     const isLate = nowMs > pending.deadlineMs - runMs && !isReadOnly(call);
     pending.isSent = channel !== undefined && channel.callCount < this.#window && !isLate;
     // Another owner will be asked. "Unavailable" would say that the whole tier is.
@@ -328,7 +351,7 @@ export class Router {
       tried.clear();
       pending.isHeldBack = false;
       pending.queue = this.#unsent.add(pending);
-      this.#retryAtMs = Math.min(this.#retryAtMs, nowMs + retryMs);
+      this.#retryAtMs = Math.min(this.#retryAtMs, Math.max(nowMs + retryMs, this.#noRetryBeforeMs));
     } else if (pending.isSent) this.#send(channel, pending, nowMs);
     else {
       pending.isHeldBack = true;
@@ -339,16 +362,17 @@ export class Router {
   #send(channel: Channel, pending: PendingCall, nowMs: number): void {
     const { call } = pending;
     channel.callCount += 1;
+    if (!isReadOnly(call)) channel.writeCount += 1;
     if ("key" in call && dropsOwnEntry(call))
       this.#effects.push({ type: "drop", keys: [call.key] });
     const request = this.#request(channel, pending, nowMs);
     if ("key" in call) this.#lastRequests.set(call.key, request);
   }
 
-  #channelFor(call: Call, tried: ReadonlySet<NodeId>): Channel | undefined {
+  #channelFor(call: Call, tried: ReadonlySet<NodeId>, nowMs: number): Channel | undefined {
     const usable = (pod: NodeId | undefined): Channel | undefined => {
       const channel = pod === undefined || tried.has(pod) ? undefined : this.#channels.get(pod);
-      if (channel?.hasResponded !== true) return undefined;
+      if (channel?.hasResponded !== true || nowMs >= silentAtMs(channel)) return undefined;
       return channel.isLeaving || channel.isRerouting ? undefined : channel;
     };
     if (call.type === "scan") return usable(call.pod);
@@ -444,6 +468,7 @@ export class Router {
     if (pending === undefined) return;
     channel.callCount -= 1;
     const { call } = pending;
+    if (!isReadOnly(call)) channel.writeCount -= 1;
     const { result = { type: "unknown" }, mayCache, maxCacheMs } = response;
     const isLast = this.#wasLast(call, response.id);
     if (result.type === "moved") {
@@ -490,24 +515,33 @@ export class Router {
   }
 
   #giveUp(pending: PendingCall): void {
-    if (pending.isSent && !isReadOnly(pending.call)) this.#end(pending, { type: "unknown" });
+    if (mayTakeEffect(pending)) this.#end(pending, { type: "unknown" });
     else this.#end(pending, pending.isHeldBack ? overloaded : { type: "unavailable" });
   }
 
   #end(pending: PendingCall, result: RouterResult): void {
     pending.queue?.delete(pending);
-    if (this.#calls.delete(pending.id))
+    if (this.#calls.delete(pending.id) || this.#overtime.delete(pending.id))
       this.#effects.push({ type: "done", id: pending.id, result });
   }
+}
+
+function mayTakeEffect({ isSent, call }: PendingCall): boolean {
+  return isSent && !isReadOnly(call);
 }
 
 function startWithinMs({ deadlineMs }: PendingCall, nowMs: number): number {
   return Math.max(0, Math.floor(deadlineMs - runMs - nowMs));
 }
 
-function timeoutAtMs({ requests, heardAtMs }: Channel): number {
+function silentAtMs({ requests, heardAtMs }: Channel): number {
   const [oldest] = requests.values();
   return Math.max(oldest?.sentAtMs ?? Infinity, heardAtMs) + responseTimeoutMs;
+}
+
+/** When the channel is given up. That would make the outcomes of its writes unknown. */
+function timeoutAtMs(channel: Channel): number {
+  return silentAtMs(channel) + (channel.writeCount > 0 ? responseTimeoutMs : 0);
 }
 
 /** While a call waits, renewals also show that the pod is alive. */

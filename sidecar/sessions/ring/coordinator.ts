@@ -68,25 +68,34 @@ interface Call {
 const callTimeoutMs = 2_000;
 /**
  * A primary's call ends 1 s after its term, because other calls of the key wait behind it. While
- * the term lasts, the owners are only slow, and giving up would end the term.
+ * the term lasts, the owners are only slow, and giving up would end the term. Slow owners may even
+ * store a write after its term. So a write also waits until no other pod has responded for 3 s.
  */
-const fencedCallMs = { afterTerm: 1_000, max: 4_000 } as const;
+const fencedCallMs = { afterTerm: 1_000, afterResponse: 3_000, max: 5_000 } as const;
 const resendMs = 500;
 /** The call id of a resent hint, for which no caller waits. */
 const noCaller = 0;
 
-/** Runs quorum calls. Invariant: each call has exactly one outcome, within 4 s. */
+/** The pod whose calls a coordinator runs. */
+interface PrimaryFacts {
+  readonly self: NodeId;
+  /** The term in which it is a partition's primary, or 0. */
+  readonly termOf: (partition: number) => number;
+}
+
+/** Runs quorum calls. Invariant: each call has exactly one outcome, within 5 s. */
 export class Coordinator {
   #membership: Membership;
   /** By request number, in the order of `dueMs`. */
   readonly #calls = new Map<number, Call>();
   readonly #hints = new Hints();
-  readonly #termOf: (partition: number) => number;
+  readonly #primary: PrimaryFacts | undefined;
   #lastRequest = 0;
+  /** When another pod has last responded. */
+  #heardAtMs = -Infinity;
 
-  /** @param termOf the term in which this pod is a partition's primary, or 0. */
-  constructor(view: View, termOf: (partition: number) => number = () => 0) {
-    this.#termOf = termOf;
+  constructor(view: View, primary?: PrimaryFacts) {
+    this.#primary = primary;
     this.#membership = new Membership(view.epoch);
     this.#membership.learn(view);
   }
@@ -123,6 +132,7 @@ export class Coordinator {
         return this.#begin(begun, nowMs);
       }
       case "response":
+        if (input.from !== this.#primary?.self) this.#heardAtMs = nowMs;
         return this.#onResponse(input.from, input.response, nowMs);
     }
   }
@@ -150,8 +160,11 @@ export class Coordinator {
 
   #deadlineMsOf({ operation, beganAtMs, deadlineMs }: Call, nowMs: number): number {
     const term = "term" in operation ? operation.term : undefined;
-    if (term !== this.#termOf(partitionOfOperation(operation))) return deadlineMs;
-    return Math.min(nowMs + fencedCallMs.afterTerm, beganAtMs + fencedCallMs.max);
+    if (term === undefined) return deadlineMs;
+    const leads = term === this.#primary?.termOf(partitionOfOperation(operation));
+    const termMs = leads ? nowMs + fencedCallMs.afterTerm : deadlineMs;
+    const writeMs = operation.type === "write" ? this.#heardAtMs + fencedCallMs.afterResponse : 0;
+    return Math.min(Math.max(termMs, writeMs), beganAtMs + fencedCallMs.max);
   }
 
   /** Sends a call under the current view. Responses to its earlier attempts no longer count. */

@@ -14,9 +14,9 @@ async function storing(load: WriteLoad, count: number): Promise<void> {
   }
 }
 
-/** The processes are warm when the limit begins. */
+/** The processes are warm when the limit begins. They are probed as often as by a kubelet. */
 async function startTier(reliefs: number) {
-  const tier = await TierProcesses.start({ fronts: 2, reliefs, isDirect: true });
+  const tier = await TierProcesses.start({ fronts: 2, reliefs, isDirect: true, probeMs: 2_000 });
   const clients = tier.fronts.map((it) => new SessionCacheManager({ sidecar: tier.sidecarOf(it) }));
   onTestFinished(async () => {
     await Promise.all(clients.map((it) => it.close()));

@@ -163,6 +163,23 @@ test("a call to an unresponsive sidecar fails with SESSIONS_AWAY after 7 s", asy
   });
 });
 
+test("a change that waits for 7 s is refused as unchanged, and one that was sent waits longer", async () => {
+  const { service, sessions } = await sharedTier();
+  await sessions.set("bob", "b");
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const write = service.write.bind(service);
+  const spy = vi.spyOn(service, "write").mockImplementation((...call) => {
+    vi.advanceTimersByTime(10_000);
+    return write(...call);
+  });
+  const [sent, waiting] = await Promise.allSettled(["1", "2"].map((it) => sessions.set("ann", it)));
+  expect(sent?.status).toBe("fulfilled");
+  const reason = { code: "SESSIONS_AWAY", message: expect.stringContaining("Nothing was changed") };
+  expect(waiting).toMatchObject({ reason });
+  expect(spy).toHaveBeenCalledOnce();
+});
+
 test("a call to an unreachable sidecar fails with the cause and a hint to retry", async () => {
   const { sidecar, sessions } = await sharedTier();
   await sidecar.stop();
@@ -170,7 +187,7 @@ test("a call to an unreachable sidecar fails with the cause and a hint to retry"
   onTestFinished(() => void now.mockRestore());
   for (const call of [() => sessions.set("ann", "a"), () => sessions.list({ tag: "ann" })]) {
     // The call would wait for its restart for 3 s.
-    now.mockReturnValueOnce(-Infinity);
+    now.mockReturnValueOnce(performance.now() - 3_000);
     await expect(call()).rejects.toMatchObject({
       code: "SESSIONS_AWAY",
       message: expect.stringMatching(/cannot be reached \(.*ENOENT.*\)\. Try again in a second\.$/),

@@ -94,3 +94,42 @@ test("a write that gets its turn shortly before its deadline is refused, and not
     { message: { startWithinMs: 500 } },
   ]);
 });
+
+/** A router with one write in flight, which began at time 0. */
+function writing() {
+  const router = new Router({ number: 1, members: [{ nodeId: pod }] });
+  const respond = (id: number, nowMs: number) =>
+    router.handle(
+      { type: "message", pod, message: { type: "response", id, result: session } },
+      nowMs,
+    );
+  const call = { type: "write", key: "ann", session: { value: new Uint8Array(1) } } as const;
+  const write = (id: number, nowMs: number) => router.handle({ type: "call", id, call }, nowMs);
+  for (const id of requestsOf(router.handle({ type: "opened", pod }, 0))) respond(id, 0);
+  const [request = 0] = requestsOf(write(1, 0));
+  return { router, respond, write, request };
+}
+
+const outcomesOf = (effects: readonly RouterEffect[]) =>
+  effects.flatMap((it) => (it.type === "done" ? [it.result.type] : []));
+
+test("a pod that pauses for less than 3 s gets no new write, and can still finish its old one", () => {
+  const { router, respond, write, request } = writing();
+  expect(outcomesOf(router.advance(2_000))).toEqual([]);
+  expect(requestsOf(write(2, 2_000))).toEqual([]);
+  expect(outcomesOf(respond(request, 2_999))).toEqual(["session"]);
+  expect(outcomesOf(writing().router.advance(3_000))).toEqual(["unknown"]);
+});
+
+test.each([
+  { respondsAtMs: 9_900, outcome: "session" },
+  { respondsAtMs: 10_100, outcome: "unknown" },
+])("a write at a pod that responds may take 10 s: $outcome", ({ respondsAtMs, outcome }) => {
+  const { router, respond, request } = writing();
+  const effects: RouterEffect[] = [];
+  for (let nowMs = 0; nowMs < respondsAtMs; nowMs += 100) {
+    const due = router.advance(nowMs);
+    effects.push(...due, ...requestsOf(due).flatMap((id) => respond(id, nowMs)));
+  }
+  expect(outcomesOf([...effects, ...respond(request, respondsAtMs)])).toEqual([outcome]);
+});

@@ -106,21 +106,28 @@ test("a request is resent to unresponsive owners, and after 1 s the outcome is u
       .map(([to]) => to)
       .toSorted(),
   ).toEqual(["b", "c"]);
-  expect(outcomes(coordinator.advance(1_000))).toEqual([[1, "unknown"]]);
+  expect(outcomes(coordinator.advance(3_001))).toEqual([[1, "unknown"]]);
   expect(coordinator.nextDeadlineMs()).toBe(Infinity);
 });
 
 test.each([
-  { termEndMs: 2_200, unknownAtMs: 3_000 },
-  { termEndMs: Infinity, unknownAtMs: 4_000 },
-])("a slow write waits while its term lasts: $termEndMs ms", ({ termEndMs, unknownAtMs }) => {
+  { termEndMs: 2_200, heardUntilMs: 0, unknownAtMs: 3_000 },
+  { termEndMs: Infinity, heardUntilMs: 0, unknownAtMs: 5_000 },
+  { termEndMs: 200, heardUntilMs: 0, unknownAtMs: 1_000 },
+  { termEndMs: 200, heardUntilMs: 1_200, unknownAtMs: 4_000 },
+])("a slow write waits while its term lasts or other owners respond: %j", (times) => {
   let nowMs = 0;
   const view = { epoch: { number: 1, members }, generations: new Map() };
-  const coordinator = new Coordinator(view, () => (nowMs < termEndMs ? 1 : 0));
+  const termOf = () => (nowMs < times.termEndMs ? 1 : 0);
+  const coordinator = new Coordinator(view, { self: "a", termOf });
   coordinator.handle({ type: "write", call: 7, entry, term: 1 }, nowMs);
-  do nowMs = coordinator.nextDeadlineMs();
-  while (outcomes(coordinator.advance(nowMs)).length === 0);
-  expect(nowMs).toBe(unknownAtMs);
+  const response: RingResponse = { type: "written", call: 99, inSync: true };
+  do {
+    nowMs = coordinator.nextDeadlineMs();
+    const from = nowMs < times.heardUntilMs ? "b" : "a";
+    coordinator.handle({ type: "response", from, response }, nowMs);
+  } while (outcomes(coordinator.advance(nowMs)).length === 0);
+  expect(nowMs).toBe(times.unknownAtMs);
 });
 
 test("an owner that always responds `outdated` delays a call by at most 1 s", () => {
