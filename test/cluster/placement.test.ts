@@ -200,7 +200,9 @@ test("status and check report relief pods that share a node while another is fre
   const said = /3 of the 3 relief pods .* share the node node-1, although node-2 has none/;
   expect(await sharedNodes(admin, "crowded")).toEqual([expect.stringMatching(said)]);
   const lines = (await spillway(admin, "check", "-n", "crowded")).split("\n");
-  expect(lines.find((line) => said.test(line))).toMatch(/^bad /);
+  expect(lines.find((line) => said.test(line)) ?? lines.join("\n")).toMatch(
+    /^bad .*share the node/,
+  );
   const status = await spillway(admin, "status", "-n", "crowded", "--json");
   for (const { says } of situations.filter(({ reproducedBy }) => reproducedBy === "three nodes")) {
     for (const words of says.status ?? []) expect(status).toContain(words);

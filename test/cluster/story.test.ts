@@ -201,12 +201,16 @@ test("a new leader serves applied changes, and items keep flowing", async () => 
 });
 
 test("a sidecar that restarts while no operator runs works as before", async () => {
+  // One worker is the backup of the only producer, and a failover would need the operator.
+  const { text } = await socketCall(web?.appSocket ?? "", { path: "/v1/demands/thumbnails" });
+  const backupAt = workers.findIndex(({ pod }) => text.includes(`"backup":"${pod.uid}"`));
+  const worker = workers[1 - backupAt];
+  if (worker === undefined) throw new Error(`no worker is the backup: ${text}`);
   for (const it of operators) await it.kill();
-  const [worker] = workers;
-  if (worker === undefined) throw new Error("no worker");
   await worker.process.kill();
   await worker.start();
-  await workers[1]?.process.kill();
+  // The first program is the web's.
+  await programs[1 + backupAt]?.kill();
   const what = "a thumbnail by the worker that came back";
   await eventually(upload, { what });
   tell("a thumbnail by a worker whose sidecar was started again without an operator");
