@@ -113,7 +113,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "proposed-backup-need-not-confirm",
     checker: "one-ticket",
-    firstSeed: 2_519,
+    firstSeed: 432,
     file: `${folder}primary.ts`,
     from: 'if (phase.name !== "filling") tick',
     to: 'if (phase.name === "named") tick',
@@ -153,7 +153,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "switchover-waits-for-the-operator",
     checker: "wait",
-    firstSeed: 276,
+    firstSeed: 558,
     file: `${folder}pod-state.ts`,
     from: "const maxPauseMs = 2_000;",
     to: "const maxPauseMs = Infinity;",
@@ -320,7 +320,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "waiting-pod-backs-off",
     checker: "wait",
-    firstSeed: 276,
+    firstSeed: 558,
     file: `${folder}queue-pod.ts`,
     from: "if (this.#farewell !== undefined || this.#isRemoved || this.#ownTerm) return false;",
     to: "return false;",
