@@ -74,7 +74,7 @@ const errorCodes: Readonly<Record<string, SdkErrorCode>> = {
   SEARCH_TOO_LARGE: "SEARCH_TOO_LARGE",
 };
 
-/** The timeout of a call about one session. The sidecar gives a read up after 6 s, with a reason. */
+/** The timeout of a call about one session. The sidecar gives up on a read after 6 s. */
 const callTimeoutMs = 7_000;
 /** The timeout of a call about many sessions. */
 const bulkTimeoutMs = 30_000;
