@@ -37,6 +37,13 @@ export const mutations: readonly SourceBreak[] = [
     to: "void partition;",
   },
   {
+    name: "failed-write-keeps-the-term",
+    checker: "test/unit/sidecar/sessions/protocol/primary.test.ts",
+    file: "sidecar/sessions/protocol/primary.ts",
+    from: 'if (result === "unknown")',
+    to: "if (false)",
+  },
+  {
     name: "recovery-does-not-sync",
     checker: powerCutTest,
     file: log,

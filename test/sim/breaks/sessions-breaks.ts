@@ -208,14 +208,6 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     firstSeed: 2_008,
   },
   {
-    name: "failed-write-keeps-the-term",
-    checker: "linearizable",
-    file: `${engine}primary.ts`,
-    from: 'if (result === "unknown")',
-    to: "if (false)",
-    firstSeed: 3_038,
-  },
-  {
     name: "acknowledged-before-the-holders-confirm",
     checker: "linearizable",
     file: `${engine}primary.ts`,

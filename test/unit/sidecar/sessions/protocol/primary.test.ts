@@ -17,7 +17,7 @@ function rig(maxInFlight: number, more: Pick<PrimaryOptions, "sliceCalls" | "slo
   const lead = { term: 1, released: [] as number[] };
   const release = (ids: readonly number[]) => void lead.released.push(...ids);
   const primary = new Primary({
-    election: { termOf: () => lead.term, endTerm: () => undefined, release },
+    election: { termOf: () => lead.term, endTerm: () => void (lead.term = 0), release },
     leases,
     maxInFlight,
     ...more,
@@ -140,6 +140,14 @@ test.each([
   primary.loaded("ann", {}, 0);
   primary.stored("ann", stored, 0);
   expect(results).toEqual([result]);
+});
+
+test("a write with an unknown outcome ends the term, so that its record is never served", () => {
+  const { primary, lead, write } = rig(1);
+  write(0, "ann");
+  primary.loaded("ann", {}, 0);
+  primary.stored("ann", "unknown", 0);
+  expect(lead.term).toBe(0);
 });
 
 test("a call whose term has ended while it read its record has no effect", () => {
