@@ -26,7 +26,8 @@
  *
  * Exit codes: 0 graceful shutdown, 1 failure, 2 invalid arguments.
  */
-import { finishStartup } from "../runtime/process/small-start.ts";
+import "../runtime/process/small-start.ts";
+import { finishStartup } from "../runtime/process/v8-settings.ts";
 import { AgentError } from "./peers/agent/index.ts";
 import { type AgentArguments, readAgentArguments } from "./process/agent-arguments.ts";
 import { DiscoveryAgent } from "./process/agent-process.ts";

@@ -8,7 +8,8 @@
  *     node sidecar/main.js --control HOST:PORT --token-file FILE --trust-bundle-pem TEXT
  *       --state-folder DIR --pod-ip IP[,IP] [the options of `arguments.ts`]
  */
-import { finishStartup } from "../runtime/process/small-start.ts";
+import "../runtime/process/small-start.ts";
+import { finishStartup } from "../runtime/process/v8-settings.ts";
 import type { MemoryAlarm } from "../runtime/process/memory-alarm.ts";
 import { Socket } from "node:net";
 import { ApiError } from "./http/problems/api-error.ts";

@@ -1,6 +1,5 @@
 /** Garbage collector tuning for a process that holds much data and is mostly idle. */
-import { setFlagsFromString } from "node:v8";
-import { garbageCollector } from "../../runtime/process/garbage-collector.ts";
+import { collectGarbage, setHeapGrowth } from "../../runtime/process/v8-settings.ts";
 
 /** How far the heap may grow beyond the live data before the next full collection. */
 const growingPercent = 30;
@@ -36,18 +35,15 @@ export class IdleDetector {
  * - The heap grows by at most a third between two collections, which take about 20 ms each.
  * - When the process becomes idle, the garbage is collected and its pages are returned to the
  *   system. This takes three times as long as a normal collection, which retains the pages.
- *
- * `v8.setFlagsFromString` after the start of the VM is documented as unsafe for flags that the
- * running VM relies on. This one is read at the end of each collection.
  */
 export function keepHeapSmall(): void {
-  setFlagsFromString(`--heap-growing-percent=${growingPercent}`);
-  const collect = garbageCollector();
+  setHeapGrowth(growingPercent);
   const detector = new IdleDetector();
   let last = process.cpuUsage();
   setInterval(() => {
     const { user, system } = process.cpuUsage(last);
     last = process.cpuUsage();
-    if (detector.sample((user + system) / 1_000)) collect({ type: "major", flavor: "last-resort" });
+    if (!detector.sample((user + system) / 1_000)) return;
+    collectGarbage({ type: "major", flavor: "last-resort" });
   }, sampleIntervalMs).unref();
 }

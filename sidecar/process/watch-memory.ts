@@ -1,8 +1,4 @@
 /** Makes a sidecar refuse new items when memory is short, and return memory when it is idle. */
-import {
-  type GarbageCollector,
-  garbageCollector,
-} from "../../runtime/process/garbage-collector.ts";
 import { type Logger, realClock, realTimers } from "../../runtime/index.ts";
 import {
   type MemoryAlarm,
@@ -10,16 +6,20 @@ import {
   readMemoryUse,
   residentBytes,
 } from "../../runtime/process/memory-alarm.ts";
-import { shrinkWhenIdle } from "../../runtime/process/idle-memory.ts";
+import { type HeapMode, heapPolicy } from "../../runtime/process/heap-policy.ts";
 import { memoryLimitBytes } from "../../runtime/process/memory-limit.ts";
+import {
+  collectGarbage,
+  setHeapGrowth,
+  startSavingMemory,
+  stopSavingMemory,
+} from "../../runtime/process/v8-settings.ts";
 import { performance } from "node:perf_hooks";
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
 const warnEveryMs = 60_000;
 
 /** Call this once, before the node starts. */
 export function watchMemory(logger: Logger): MemoryAlarm {
-  let collect: GarbageCollector | undefined;
   let trim: (() => void) | undefined;
   void mallocTrim().then((loaded) => (trim = loaded));
   const containerBytes = memoryLimitBytes();
@@ -29,27 +29,23 @@ export function watchMemory(logger: Logger): MemoryAlarm {
     activeMs: () => realClock.nowMs() - performance.nodeTiming.idleTime,
     read: () => readMemoryUse(containerBytes),
     collect: () => {
-      collect ??= garbageCollector();
-      collect({ type: "major" });
+      collectGarbage({ type: "major" });
       // Another thread frees the buffers. The next collection waits for it.
-      collect({ type: "minor" });
+      collectGarbage({ type: "minor" });
       trim?.();
     },
   });
-  maintainBufferHeadroom(alarm);
-  alarm.listen(
-    shrinkWhenIdle({
-      clock: realClock,
-      cpuMs: () => {
-        const { user, system } = process.threadCpuUsage();
-        return (user + system) / 1_000;
-      },
-      residentBytes,
-      // V8 reads the flag at each decision: `Heap::ShouldOptimizeForMemoryUsage`.
-      setSaving: (isSaving) => setFlagsFromString(`--${isSaving ? "" : "no-"}memory-saver-mode`),
-      trim: () => trim?.(),
-    }),
-  );
+  const adjustHeap = heapPolicy({
+    clock: realClock,
+    cpuMs: () => {
+      const { user, system } = process.threadCpuUsage();
+      return (user + system) / 1_000;
+    },
+    residentBytes,
+    setMode,
+    trim: () => trim?.(),
+  });
+  alarm.listen(({ share }) => adjustHeap(share));
   let warnAtMs = -Infinity;
   alarm.listen(({ share, limitBytes, excessBytes }) => {
     if (excessBytes === 0 || realClock.nowMs() < warnAtMs) return;
@@ -61,6 +57,12 @@ export function watchMemory(logger: Logger): MemoryAlarm {
     );
   });
   return alarm;
+}
+
+function setMode(mode: HeapMode): void {
+  setHeapGrowth(mode === "speed" ? 200 : 0);
+  if (mode === "memory") startSavingMemory();
+  else stopSavingMemory();
 }
 
 /**
@@ -75,34 +77,4 @@ async function mallocTrim(): Promise<(() => void) | undefined> {
   } catch {
     return undefined;
   }
-}
-
-/** A change of `bytes` in external memory between two samples raises the limit for `forMs`. */
-const busy = { bytes: 4 * 1_048_576, forMs: 10_000 } as const;
-
-/** Above this share of the memory limit, V8 chooses the heap limit itself. */
-const maxShare = 0.5;
-
-/**
- * Gives the heap more headroom while large payloads pass through.
- *
- * V8 counts new buffers against the limit of the old generation, but sets that limit by how fast
- * objects are allocated. Large payloads need many bytes of buffers and few objects, so V8 marked
- * the whole heap after every second item of 1 MiB, which took three quarters of the CPU time. A
- * higher limit is asked for only while buffers come and go, so an idle sidecar stays small.
- * Source: V8, `src/heap/heap-controller.cc`, which reads the flag after each major collection.
- */
-function maintainBufferHeadroom(alarm: MemoryAlarm): void {
-  let lastBytes = getHeapStatistics().external_memory;
-  let busyUntilMs = -Infinity;
-  let percent = 0;
-  alarm.listen(({ share }) => {
-    const [bytes, nowMs] = [getHeapStatistics().external_memory, realClock.nowMs()];
-    if (Math.abs(bytes - lastBytes) > busy.bytes) busyUntilMs = nowMs + busy.forMs;
-    lastBytes = bytes;
-    // With 0, V8 chooses.
-    const wanted = nowMs < busyUntilMs && share < maxShare ? 200 : 0;
-    if (wanted !== percent) setFlagsFromString(`--heap-growing-percent=${wanted}`);
-    percent = wanted;
-  });
 }
