@@ -388,6 +388,7 @@ export function readApplicationError(from: WireReader, end: number): pb.Applicat
 
 export function writeAdmit(to: WireWriter, it: Init<pb.Admit>): number {
   const end = to.size;
+  if (it.mayLeaseAhead !== undefined) to.bool(48, it.mayLeaseAhead);
   if (it.providers !== undefined) to.uint32(42, writeProviders(to, it.providers));
   for (let at = it.renewed?.length ?? 0; at-- > 0; ) to.uint32(34, writeLease(to, it.renewed![at]!));
   if (it.maxRuntimeMs !== undefined && it.maxRuntimeMs !== 0) to.uint32(24, it.maxRuntimeMs);
@@ -397,14 +398,15 @@ export function writeAdmit(to: WireWriter, it: Init<pb.Admit>): number {
 }
 
 export function readAdmit(from: WireReader, end: number): pb.Admit {
-  from.count(5);
-  const it: pb.Admit = { $typeName: "spillway.work.v1.Admit", incarnation: 0n, leaseDurationMs: 0, maxRuntimeMs: 0, renewed: [], providers: undefined };
+  from.count(6);
+  const it: pb.Admit = { $typeName: "spillway.work.v1.Admit", incarnation: 0n, leaseDurationMs: 0, maxRuntimeMs: 0, renewed: [], providers: undefined, mayLeaseAhead: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.incarnation = from.uint64(); break;
     case 16: it.leaseDurationMs = from.uint32(); break;
     case 24: it.maxRuntimeMs = from.uint32(); break;
     case 34: it.renewed.push(readLease(from, from.end())); break;
     case 42: it.providers = readProviders(from, from.end()); break;
+    case 48: it.mayLeaseAhead = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

@@ -39,6 +39,7 @@ export function openChannel(state: CapabilityState, target: Target, nowMs: numbe
     revision: 0,
     loweredFrom: undefined,
     backlog: 0,
+    mayLeaseAhead: false,
     creditAtMs: nowMs,
     renewAtMs: Infinity,
     acknowledgedMs: nowMs,
@@ -87,7 +88,7 @@ export function dropChannel(state: CapabilityState, channel: PoolChannel): void 
   removeIfUnused(state, target);
 }
 
-/** Handles Admit, which admits the provider or later announces a new lease duration. */
+/** Handles Admit, which admits the provider or later announces new settings. */
 export function handleAdmit(
   state: CapabilityState,
   channel: PoolChannel,
@@ -101,6 +102,7 @@ export function handleAdmit(
     // Renew once in the next tick. Otherwise each tiny Admit could cause 1,000 renewals.
     channel.renewAtMs = nowMs;
   }
+  channel.mayLeaseAhead = admit.mayLeaseAhead === true;
   if (channel.phase !== "asking") return;
   // A channel that was only opened to settle leases must not exceed maxDemands.
   const surplus = !target.chosen && chosenCount(state) >= state.options.maxDemands;

@@ -11,8 +11,9 @@ import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
 import type { CapabilityInput, PulledItem } from "./capability-events.ts";
 import { abandonChannel } from "./capability-channels.ts";
 import type { CapabilityState } from "./capability-state.ts";
-import type { HeldLease, PoolChannel } from "./held-lease.ts";
+import type { HeldLease, PoolChannel, Target } from "./held-lease.ts";
 import { outstandingOf } from "./held-lease.ts";
+import { aheadParkMs } from "./lease-ahead.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import { toDemand } from "../core/messages.ts";
 import type { WaitingPull } from "./waiting-pulls.ts";
@@ -36,16 +37,38 @@ export function handleDeliveries(
       return;
     }
   }
+  // The queue has sent these before it learned of the hold.
+  if (channel.holdToken === undefined) return;
+  if (state.leases.get(channel.holdToken) === undefined) channel.holdToken = undefined;
+  else releaseParkedOf(state, channel.target);
+}
+
+/** The lease has held its fairness key. Items that were leased ahead may have that key. */
+export function releaseForHold(state: CapabilityState, { target, token }: HeldLease): void {
+  if (!state.isLeasingAhead && state.parked.length === 0) return;
+  if (target.channel !== undefined) target.channel.holdToken = token;
+  releaseParkedOf(state, target);
+}
+
+function releaseParkedOf(state: CapabilityState, target: Target): void {
+  for (const lease of state.parked.filter((it) => it.target === target)) {
+    releaseParked(state, lease, "a fairness key was held");
+  }
 }
 
 /** Hands parked items to waiting pulls. */
 export function assign(state: CapabilityState, nowMs: number): void {
   if (state.draining) return;
-  while (state.parked.length > 0) {
+  while (startable(state) > 0) {
     const pull = state.pulls.first();
     if (pull === undefined) return;
     fulfillPull(state, pull, nowMs);
   }
+}
+
+/** The number of parked items that have a free slot. */
+function startable(state: CapabilityState): number {
+  return Math.min(state.parked.length, state.options.concurrency - state.running);
 }
 
 /** Responds to a pull at once if items are parked. Otherwise the pull waits. */
@@ -81,7 +104,7 @@ export function handlePull(
     const pull: WaitingPull = { call, max, untilMs: nowMs + waitMs, presence, timerIndex: -1 };
     state.lingerSlots = Math.max(0, state.lingerSlots - max);
     state.pulls.enqueue(pull);
-    if (state.parked.length > 0 && state.pulls.first() === pull) fulfillPull(state, pull, nowMs);
+    if (startable(state) > 0 && state.pulls.first() === pull) fulfillPull(state, pull, nowMs);
   }
 }
 
@@ -140,12 +163,13 @@ function park(
     phase: "parked",
     presence: undefined,
     autoRenewed: false,
+    startedAtMs: undefined,
     untilMs: (term !== undefined ? channel.acknowledgedMs : nowMs) + leaseDurationMs,
     settlement: undefined,
     endReason: undefined,
     endDetail: "",
     resultRefused: false,
-    dueMs: nowMs + state.options.parkMs,
+    dueMs: nowMs + (state.isLeasingAhead ? aheadParkMs : state.options.parkMs),
     timerIndex: -1,
   };
   state.parked.push(lease);
@@ -176,7 +200,7 @@ function rejectIfInvalid(
 
 function fulfillPull(state: CapabilityState, pull: WaitingPull, nowMs: number): void {
   state.pulls.remove(pull.call);
-  const leases = state.parked.splice(0, pull.max);
+  const leases = state.parked.splice(0, Math.min(pull.max, startable(state)));
   const items = leases.map(({ item }) => item).filter((it) => it !== undefined);
   for (const lease of leases) start(state, lease, pull.presence, nowMs);
   linger(state, pull.max - leases.length, nowMs);
@@ -193,6 +217,7 @@ function start(
   // A view would retain the whole message.
   if (lease.item?.checkpoint) lease.checkpoint = Uint8Array.from(lease.item.checkpoint);
   lease.item = undefined;
+  lease.startedAtMs = nowMs;
   lease.presence = presence;
   lease.autoRenewed = presence !== undefined;
   lease.untilMs = Math.max(lease.untilMs, nowMs);

@@ -423,6 +423,7 @@ export class CapabilityPool {
     switch (lease.phase) {
       case "parked":
         releaseParked(state, lease, "the application did not ask for it");
+        state.runTimes.forget();
         break;
       case "running": {
         const detail = "it was not renewed in time";

@@ -12,6 +12,7 @@ import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import type { CapabilityInput, Settlement } from "./capability-events.ts";
 import { closeIfIdle } from "./capability-channels.ts";
+import { releaseForHold } from "./capability-intake.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
 import { shortenStack } from "../../../runtime/pure/stack-trace.ts";
@@ -74,7 +75,11 @@ export function handleLeaseAction(
   }
   switch (lease.phase) {
     case "running":
+      // Only results count. A worker that fails at once must not take more items for that.
+      if (action.kind === "complete") state.runTimes.add(nowMs - (lease.startedAtMs ?? nowMs));
+      else state.runTimes.forget();
       settle(state, lease, { settlement: action, calls: [call] }, nowMs);
+      if (action.kind === "fail" && (action.holdKeyMs ?? 0) > 0) releaseForHold(state, lease);
       return;
     case "settling":
       joinSettlement(state, lease, call, action);

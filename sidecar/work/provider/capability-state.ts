@@ -14,6 +14,7 @@ import {
   SettlementCache,
 } from "./held-lease.ts";
 import { countLapse, type Lapses, staleRefusal, wasTooSlow } from "./lapsed-lease.ts";
+import { RunTimes } from "./lease-ahead.ts";
 import { credit, maxLeasesPerMessage, toDemand } from "../core/messages.ts";
 import type { CapabilityComponents } from "../core/ports.ts";
 import { WaitingPulls } from "./waiting-pulls.ts";
@@ -36,7 +37,10 @@ export class CapabilityState {
   readonly connections = new Map<NodeId, Incarnation>();
   readonly rtts = new Map<NodeId, number>();
   readonly settlementCache = new SettlementCache();
+  readonly runTimes = new RunTimes();
   readonly tokens: LeaseTokenWriter;
+  /** Whether a demand may have credit beyond the free slots. See lease-ahead.ts. */
+  isLeasingAhead = false;
   /** Whether something has changed that requires `place` to run. */
   placementDirty = true;
   /** Parked leases, oldest first. */
@@ -129,18 +133,9 @@ export class CapabilityState {
     return effects;
   }
 
-  /** How much credit may be outstanding: the free slots that the application is pulling for. */
-  freeSlots(nowMs: number): number {
-    if (this.draining || this.quiesced) return 0;
-    const { concurrency } = this.options;
-    const taken = this.leases.occupied;
-    const unconfirmed = this.leases.size - taken;
-    if (unconfirmed >= maxUnconfirmed) return 0;
-    const lingering = nowMs < this.lingerUntilMs ? this.lingerSlots : 0;
-    return Math.max(
-      0,
-      Math.min(concurrency - taken, this.pulls.wanted + lingering - this.parked.length),
-    );
+  /** The number of slots in which the application has an item. */
+  get running(): number {
+    return this.leases.occupied - this.parked.length;
   }
 
   /** Reports to a demand why the application cannot accept items. */
@@ -154,9 +149,27 @@ export class CapabilityState {
     for (const channel of this.channels.values())
       if (channel.phase === "joined") joined.push(channel);
     if (joined.length === 0) return;
-    this.#split.balance(joined, this.freeSlots(nowMs), (channel, limit) => {
+    const ahead = this.#itemsAhead(joined);
+    const allowed = this.#allowedCredit(ahead, nowMs);
+    this.isLeasingAhead = ahead > 0 || (this.isLeasingAhead && this.offered() > allowed);
+    this.#split.balance(joined, allowed, (channel, limit) => {
       this.setLimit(channel, Math.max(limit, 0), nowMs);
     });
+  }
+
+  #itemsAhead(joined: readonly PoolChannel[]): number {
+    if (!joined.some((it) => it.backlog > 0) || !joined.every((it) => it.mayLeaseAhead)) return 0;
+    const slots = Math.min(this.options.concurrency, this.running + this.pulls.wanted);
+    return this.runTimes.itemsAhead(slots);
+  }
+
+  /** The free slots that the application is pulling for, and the items to lease ahead. */
+  #allowedCredit(ahead: number, nowMs: number): number {
+    if (this.draining || this.quiesced) return 0;
+    if (this.leases.size - this.leases.occupied >= maxUnconfirmed) return 0;
+    const lingering = nowMs < this.lingerUntilMs ? this.lingerSlots : 0;
+    const free = Math.min(this.options.concurrency - this.running, this.pulls.wanted + lingering);
+    return Math.max(0, free + ahead - this.parked.length);
   }
 
   /** Sends a demand its new cumulative delivery limit. */

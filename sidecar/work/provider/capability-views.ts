@@ -25,7 +25,7 @@ export function capabilitySnapshot(state: CapabilityState, nowMs: number): Capab
   const refusedResults = formatRefusedResults(state.refusedResults, nowMs);
   return {
     name: state.name,
-    running: state.leases.occupied,
+    running: state.running,
     slots: state.options.concurrency,
     demands,
     ...([...state.targets.values()].some(lacksPrimary) && { waitsForPrimary: true }),

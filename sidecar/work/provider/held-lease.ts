@@ -25,7 +25,8 @@ export interface PendingSettlement {
  * - `ended`: lost or cancelled, and the application was notified. Its next settlement or a timeout
  *   → removed, but a late result → settling.
  *
- * A lease occupies a slot in every phase except `settling`.
+ * A lease occupies a slot while it is `running` or `ended`. A `parked` one has a slot reserved,
+ * unless it was leased ahead.
  */
 export interface HeldLease {
   readonly token: string;
@@ -38,6 +39,8 @@ export interface HeldLease {
   presence: string | undefined;
   /** Whether the sidecar renews the lease. It does if the item was pulled with a presence. */
   autoRenewed: boolean;
+  /** When the application got the item. */
+  startedAtMs: number | undefined;
   /** When the lease expires, as far as the provider knows. */
   untilMs: number;
   /** A replicated queue has acknowledged a renewal of it. */
@@ -80,6 +83,10 @@ export interface PoolChannel {
   loweredFrom: number | undefined;
   /** The number of waiting items that the demand last reported. */
   backlog: number;
+  /** As the last Admit said. */
+  mayLeaseAhead: boolean;
+  /** The lease that has held a fairness key. Deliveries go back until its Fail is confirmed. */
+  holdToken?: string | undefined;
   /**
    * When the demand last went from no credit to some, had credit withdrawn, or delivered an item.
    */
@@ -146,7 +153,7 @@ export class LeaseRegistry {
   });
   #occupied = 0;
 
-  /** The number of occupied slots. */
+  /** The number of leases that are not `settling`. */
   get occupied(): number {
     return this.#occupied;
   }

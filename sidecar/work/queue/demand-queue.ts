@@ -8,8 +8,8 @@
  *
  * **Credit.** A provider opens a channel and is admitted (placement.ts). It starts without credit.
  * - Credit{limit, revision} sets the cumulative number of deliveries allowed since Admit. A
- *   provider gives credit only for free slots that its application is pulling for. There is no
- *   prefetch.
+ *   provider gives credit only for free slots that its application is pulling for, and for the
+ *   short items that it will finish in the next 10 ms (../provider/lease-ahead.ts).
  * - The queue grants ready items round-robin to the channels that have credit, in Deliver messages.
  *   Retries avoid a provider that fails while others do not (failing-providers.ts).
  * - Backlog tells a provider without credit that items are waiting, so that it can move credit
@@ -39,7 +39,8 @@
  * - An item has at most one live lease, and each run of an item has exactly one outcome.
  * - An outcome is recorded before the settlement is confirmed.
  * - The queue never delivers beyond a channel's limit, and a provider's outstanding credit over all
- *   channels never exceeds its free slots.
+ *   channels never exceeds its free slots and what it leases ahead.
+ * - An application gets an item only when it has a free slot.
  *
  * **Failures.**
  * - The worker process dies: its sidecar fails its leases when the presence stream closes. Without
@@ -65,7 +66,7 @@ import {
   openChannel,
   revokeForContract,
   reviewAdmissions,
-  sendLeaseDuration,
+  sendChangedSettings,
 } from "./provider-admission.ts";
 import { addContinuation, renewLeases, restoreRecords } from "./restore.ts";
 import type { RestoredRecord } from "../items/state-records.ts";
@@ -585,7 +586,7 @@ export class DemandQueue {
     if (contractChanged)
       revokeForContract(state, `the contract of the Demand ${state.name} was changed`);
     reviewAdmissions(state);
-    if (before.lease.durationMs !== options.lease.durationMs) sendLeaseDuration(state);
+    sendChangedSettings(state, before);
     if (
       before.desiredProviders !== options.desiredProviders ||
       before.maxProviders !== options.maxProviders

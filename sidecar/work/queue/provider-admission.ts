@@ -5,6 +5,7 @@
 import type { Hello, Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { WorkPeer } from "./demand-events.ts";
 import { type DemandChannel, maxChannels } from "./demand-channels.ts";
+import type { DemandOptions } from "../items/demand-options.ts";
 import type { DemandState } from "./demand-state.ts";
 import type { DemandProvider, Item } from "../core/item.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
@@ -207,10 +208,18 @@ function renewHeld(
   return renewed;
 }
 
-/** Sends a changed lease duration to the admitted providers, so that they renew in time. */
-export function sendLeaseDuration(state: DemandState): void {
+/** Sends Admit again to the admitted providers if one of its settings has changed. */
+export function sendChangedSettings(state: DemandState, before: DemandOptions): void {
+  const { options } = state;
+  const hasSameLeases = before.lease.durationMs === options.lease.durationMs;
+  if (hasSameLeases && mayLeaseAhead(before) === mayLeaseAhead(options)) return;
   for (const channel of state.channels.all())
     if (channel.phase === "admitted") sendAdmit(state, channel, []);
+}
+
+/** See ../provider/lease-ahead.ts. */
+function mayLeaseAhead({ maxRunning, rateLimit }: DemandOptions): boolean {
+  return [maxRunning, rateLimit].every((it) => (it?.demand ?? it?.perKey) === undefined);
 }
 
 function admit(state: DemandState, channel: DemandChannel, renewed: Lease[]): void {
@@ -229,6 +238,7 @@ function sendAdmit(state: DemandState, channel: DemandChannel, renewed: Lease[])
         incarnation: BigInt(state.incarnation),
         leaseDurationMs: lease.durationMs,
         maxRuntimeMs: lease.maxRuntimeMs,
+        mayLeaseAhead: mayLeaseAhead(state.options),
         renewed,
         providers: providersOf(state.providers()),
       },

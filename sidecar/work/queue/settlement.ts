@@ -86,11 +86,10 @@ export class Settler {
     let { delayMs } = how;
     lease.end = "release";
     this.#store.checkpoints.countProgress(item);
-    if (cause !== ReleaseCause.UNSPECIFIED) {
-      // The time until it wakes is neither an attempt nor waiting time.
-      item.acquired = Math.max(0, item.acquired - 1);
-      item.order = 0;
-    }
+    const hasCause = cause !== ReleaseCause.UNSPECIFIED;
+    if (hasCause || lease.startedAtMs === undefined) item.acquired = Math.max(0, item.acquired - 1);
+    // The time until it wakes is no waiting time.
+    if (hasCause) item.order = 0;
     if (cause === ReleaseCause.LOOK || cause === ReleaseCause.UNKNOWN_KIND) {
       this.#store.limiter.returnTokens(laneOf(item).key);
     }

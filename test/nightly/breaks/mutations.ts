@@ -30,6 +30,13 @@ export const mutations: readonly SourceBreak[] = [
     to: "await this.#fs.rm(",
   },
   {
+    name: "slow-worker-keeps-its-items",
+    checker: "test/unit/sidecar/work/provider/lease-ahead.test.ts",
+    file: "sidecar/work/provider/lease-ahead.ts",
+    from: "aheadParkMs = 50;",
+    to: "aheadParkMs = 200;",
+  },
+  {
     name: "vote-does-not-store-its-term",
     checker: "test/unit/sidecar/sessions/protocol/election.test.ts",
     file: "sidecar/sessions/protocol/election.ts",

@@ -13,6 +13,14 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: "",
   },
   {
+    name: "item-starts-without-a-slot",
+    checker: "slots",
+    firstSeed: 31,
+    file: "sidecar/work/provider/capability-intake.ts",
+    from: "Math.min(state.parked.length, state.options.concurrency - state.running)",
+    to: "state.parked.length",
+  },
+  {
     name: "backup-forgets-a-large-request",
     checker: "one-ticket",
     file: `${folder}replica.ts`,

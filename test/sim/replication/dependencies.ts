@@ -33,6 +33,8 @@ export interface Dependencies {
   readonly standbys: "none" | "on" | "edited";
   /** How long one record of a fill takes to arrive. */
   readonly recordMs: number;
+  /** Most items take a few ms and come in bursts, so workers lease ahead. */
+  readonly hasShortItems?: boolean;
   /** It runs the items that have a kind. Each worker adds itself to `workers`. */
   readonly program?: {
     readonly workers: JobWorker[];

@@ -49,13 +49,17 @@ function run<Of extends Demand>(
 ): SimResult<Facts<Of>> {
   const random = new SeededRandom(seed);
   const world = new World();
+  const hasShortItems = seed % 9 === 4;
+  // Limits stop workers from leasing ahead. And after a failover, a queue with three outcomes would
+  // not recognize a result that is sent again.
+  const hasLimit = (): boolean => random.chance(0.5) && !hasShortItems;
   const options = queueOptions({
     retry: { maxAttempts: 1_000, backoff: { maxMs: 2_000 } },
-    ...(random.chance(0.5) && {
+    ...(hasLimit() && {
       retention: { maxItems: 3, keys: { maxItems: 1_000, maxAgeMs: endAtMs } },
     }),
-    ...(random.chance(0.5) && { maxRunning: { demand: 4 } }),
-    ...(random.chance(0.5) && { rateLimit: { demand: { perSecond: 1.8, burst: 3 } } }),
+    ...(hasLimit() && { maxRunning: { demand: 4 } }),
+    ...(hasLimit() && { rateLimit: { demand: { perSecond: 1.8, burst: 3 } } }),
   });
   const promises = new Promises(world, options);
   const isDedicated = Object.is(Pods, DedicatedDemand);
@@ -66,7 +70,7 @@ function run<Of extends Demand>(
   promises.mayInterrupt = weather !== "rollouts";
   promises.mayCountLapses = weather === "many";
   const dependencies: Dependencies = {
-    ...{ world, random, promises, options },
+    ...{ world, random, promises, options, hasShortItems },
     network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
     gatherMs: random.pick([0, 2, 20]),
     requestBytes: seed % 8 === 2 ? 140_000 : 2,
@@ -114,10 +118,13 @@ function addJobs(dependencies: Dependencies, demand: Demand, maxGapMs: number): 
   const pods = demand
     .staying()
     .filter((it) => it.isAdding && !it.isFrozen && it.engine.term !== undefined);
-  for (let count = random.pick([1, 1, 1, 3]); count > 0 && pods.length > 0; count--) {
+  const { hasShortItems } = dependencies;
+  const burst = hasShortItems ? (random.chance(0.05) ? 60 : 0) : random.pick([1, 1, 1, 3]);
+  for (let count = burst; count > 0 && pods.length > 0; count--) {
     const keyed = promises.jobs.slice(-20).filter((it) => it.idempotencyKey ?? it.producerId);
     const idempotencyKey = random.chance(0.5) ? `key-${String(promises.jobs.length)}` : undefined;
-    const orderingKey = random.chance(0.8) ? random.pick(["a", "b", "c", "d", "e"]) : undefined;
+    const isOrdered = random.chance(hasShortItems ? 0.1 : 0.8);
+    const orderingKey = isOrdered ? random.pick(["a", "b", "c", "d", "e"]) : undefined;
     const isRepeat = keyed.length > 0 && random.chance(0.33);
     const producerId = random.chance(0.3) ? "program" : undefined;
     const keys = { idempotencyKey, orderingKey, producerId };

@@ -14,6 +14,7 @@ import type {
 } from "../../../sidecar/work/provider/capability-events.ts";
 import { CapabilityPool } from "../../../sidecar/work/provider/capability-pool.ts";
 import { poolOptions } from "../../support/engine-options.ts";
+import { Violation } from "../work/observed.ts";
 import { SimProcess } from "./partitioned-network.ts";
 import { type ChannelEnd, ConnectedPod } from "./connected-pod.ts";
 import {
@@ -135,7 +136,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
   }
 
   #work(item: PulledItem): void {
-    const { program, promises, random, world } = this.#dependencies;
+    const { program, promises, random, world, hasShortItems } = this.#dependencies;
     if (program !== undefined && item.kind !== undefined) {
       program.run(this, item);
       return;
@@ -148,6 +149,9 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     world.note(() => `${this.id} runs job ${String(job.number)}`);
     promises.runBegan(job, item);
     this.#running.add(lease);
+    if (this.#running.size > options.concurrency) {
+      throw new Violation("slots", `${this.id} has more items than slots`);
+    }
     const beat = (): void => {
       if (!this.#running.has(lease)) return;
       this.act(lease, { kind: "heartbeat" });
@@ -155,7 +159,8 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     };
     if (this.#presence.presence === undefined) world.after(4_000, beat);
     const isLong = !isScheduled && random.chance(0.04);
-    world.after(isLong ? random.integer(10_000, 40_000) : random.integer(50, 600), () => {
+    const [minMs, maxMs] = isLong ? [10_000, 40_000] : hasShortItems ? [1, 3] : [50, 600];
+    world.after(random.integer(minMs, maxMs), () => {
       if (!this.#running.delete(lease)) return;
       const kind = !isScheduled && random.chance(0.1) ? "fail" : "complete";
       promises.runEnded(lease, kind);

@@ -3,6 +3,7 @@ import type {
   CapabilityInput,
   PulledItem,
 } from "../../../sidecar/work/provider/capability-events.ts";
+import { maxItemsAhead } from "../../../sidecar/work/provider/lease-ahead.ts";
 import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts";
 import {
   type CapabilityTurn,
@@ -97,10 +98,15 @@ interface OfferedLink {
   received: number;
 }
 
-/** What may still be delivered plus what is held never exceeds the slots of a capability. */
+/**
+ * An application never has more items than slots. What may still be delivered fits into the free
+ * slots, unless the application has finished an item within 10 ms, so that it may lease ahead.
+ */
 export class SlotBound implements Watcher {
   readonly name = "slots";
   readonly #links = new Map<string, Map<number, OfferedLink>>();
+  readonly #startsMs = new Map<string, number>();
+  readonly #quick = new Set<string>();
 
   afterCapability(capability: ObservedCapability, turn: CapabilityTurn, nowMs: number): void {
     let links = this.#links.get(capability.id);
@@ -108,6 +114,7 @@ export class SlotBound implements Watcher {
       links = new Map();
       this.#links.set(capability.id, links);
     }
+    this.#timeRuns(capability.id, turn, nowMs);
     for (const input of turn.inputs) this.#takeInput(links, input);
     for (const effect of turn.effects) {
       if (effect.type === "openChannel") {
@@ -127,9 +134,21 @@ export class SlotBound implements Watcher {
     let offered = 0;
     for (const link of links.values()) offered += Math.max(0, link.limit - link.received);
     const { concurrency } = capability.options;
-    if (offered + snapshot.running > concurrency) {
+    const ahead = this.#quick.has(capability.id) ? maxItemsAhead : 0;
+    if (Math.max(0, offered - ahead) + snapshot.running > concurrency) {
       const sum = `${String(offered)} on offer and ${String(snapshot.running)} held`;
       throw new Violation(this.name, `${capability.id}: ${sum} of ${String(concurrency)} slots`);
+    }
+  }
+
+  #timeRuns(id: string, { inputs, effects }: CapabilityTurn, nowMs: number): void {
+    for (const input of inputs) {
+      if (input.type !== "leaseAction" || input.action.kind !== "complete") continue;
+      if (nowMs - (this.#startsMs.get(input.lease) ?? NaN) <= 10) this.#quick.add(id);
+    }
+    for (const effect of effects) {
+      if (effect.type !== "reply" || effect.reply.kind !== "pulled") continue;
+      for (const { lease } of effect.reply.items) this.#startsMs.set(lease, nowMs);
     }
   }
 

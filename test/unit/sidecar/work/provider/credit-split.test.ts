@@ -146,6 +146,7 @@ function newChannel(id: number): PoolChannel {
     revision: 0,
     loweredFrom: undefined,
     backlog: 0,
+    mayLeaseAhead: false,
     creditAtMs: 0,
     renewAtMs: Infinity,
     acknowledgedMs: 0,

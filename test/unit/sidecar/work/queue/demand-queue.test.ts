@@ -282,6 +282,16 @@ describe("changed options of a running queue", () => {
     ]);
   });
 
+  test("a new limit tells the admitted providers to lease nothing ahead", () => {
+    const rig = new DemandRig();
+    const worker = rig.provider("worker-0", 1);
+    const options = queueOptions({ maxRunning: { perKey: 1 } });
+    const effects = rig.handle({ type: "configure", contract: rigContract, options });
+    expect(sentTo(effects, worker.channel)).toMatchObject([
+      { case: "admit", value: { mayLeaseAhead: false } },
+    ]);
+  });
+
   test("a new contract makes every channel repeat Hello", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
