@@ -24,7 +24,16 @@ export interface SidecarsPlan {
   readonly postgresUri?: string | undefined;
   /** The built checkout whose command runs. @default this one */
   readonly checkout?: string | undefined;
+  /** Imitates the memory limit that the operator gives a sidecar. It excludes `flags`. */
+  readonly hasDefaultLimit?: boolean;
 }
+
+/** What Node and V8 make of a container with 576 MiB. */
+const defaultLimitFlags = [
+  "--max-old-space-size=288",
+  "--max-semi-space-size=16",
+  "--import=data:text/javascript,process.constrainedMemory=()=>576*2**20",
+];
 
 /** Running sidecars. `close` stops them and removes their folder. */
 export interface Sidecars {
@@ -40,10 +49,8 @@ export interface Sidecars {
  * Starts the sidecars and waits until all programs run. The CLI must have been built.
  * @throws {Error} when they have not started within a minute.
  */
-export async function startSidecars(
-  spawn: Spawn,
-  { programs, manifests, flags = [], postgresUri, checkout = repository }: SidecarsPlan,
-): Promise<Sidecars> {
+export async function startSidecars(spawn: Spawn, plan: SidecarsPlan): Promise<Sidecars> {
+  const { programs, manifests, postgresUri } = plan;
   const folder = mkdtempSync(join(tmpdir(), "sw-bench-"));
   const command = ["sleep", "3600"];
   const apps = programs.map((name) => ({ name, labels: { app: name }, command }));
@@ -51,7 +58,7 @@ export async function startSidecars(
   if (postgresUri !== undefined) writeFileSync(join(folder, "db.uri"), postgresUri);
   writeFileSync(join(folder, "apps.yaml"), stringify({ apps, postgres }));
   writeFileSync(join(folder, "resources.yaml"), manifests.map((it) => stringify(it)).join("---\n"));
-  const up = spawn(process.execPath, [join(checkout, "dist/cli/main.js"), "up", folder, ...flags]);
+  const up = spawn(process.execPath, upArguments(folder, plan));
   const exited = once(up, "exit");
   const close = async (): Promise<void> => {
     up.kill("SIGTERM");
@@ -64,6 +71,13 @@ export async function startSidecars(
     await close();
     throw error;
   }
+}
+
+function upArguments(folder: string, plan: SidecarsPlan): string[] {
+  const { flags = [], checkout = repository, hasDefaultLimit } = plan;
+  if (!hasDefaultLimit) return [join(checkout, "dist/cli/main.js"), "up", folder, ...flags];
+  const sidecar = [process.execPath, ...defaultLimitFlags, join(checkout, "dist/sidecar/main.js")];
+  return [join(checkout, "test/support/run-up.ts"), folder, "--", ...sidecar];
 }
 
 /** The running sidecars by the names of their programs. It is much cheaper than the CLI. */

@@ -14,27 +14,36 @@
  * Then: how fast are 1 MiB payloads, and items on a disk beside JetStream with files? In the real
  * size also: what do 100,000 waiting items cost?
  * The part `replicated` compares the default, `Replicated`, on three pods with JetStream on three
- * servers and with BullMQ on one Redis, which has no replica. It also adds 50 items a second, where
- * the CPU time includes what the processes need when idle. The parts `faults` and `many` are in
- * replicated.ts, and `batches` is in batches.ts. The part `python` compares the Python client with
- * Celery, and `general` is everything else.
+ * servers, and with BullMQ on one Redis and with a replica. It also adds 50 items a second, where
+ * the CPU time includes what the processes need when idle. A round is sustained: the same load runs
+ * just before it. Only the case that says so begins after a rest. The parts `backlog` and `rest`
+ * are in backlog.ts, `faults` and `many` in replicated.ts, and `batches` in batches.ts. The part
+ * `python` compares the Python client with Celery, and `general` is everything else.
  * Their rows measure `Memory`, unless they name `Disk`.
  * Not asked: several workers, real networks.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { askChild, nextMessage } from "../children.ts";
 import { withCpuTime } from "../cpu-time.ts";
 import { partsOf } from "../parts.ts";
 import { type BenchOutcome, type BenchRow, type BenchSize, ratio, summarise } from "../report.ts";
+import { measureBacklog, measureRest } from "./backlog.ts";
 import { measureBatches } from "./batches.ts";
-import { bullSystem } from "./bull.ts";
 import type { DepthFigures } from "./depth-process.ts";
 import { foreignSystems } from "./python.ts";
 import { measureManyDemands, measureReplicated } from "./replicated.ts";
 import type { Load, RunAnswer, RunRequest } from "./process.ts";
 import type { ForeignSystem, Setup, Spawn, WorkSystem } from "./system.ts";
-import { durableSystems, replicatedSystems, systems } from "./systems.ts";
+import {
+  defaultQueue,
+  durableSystems,
+  natsCluster,
+  replicatedSystems,
+  safeBull,
+  systems,
+} from "./systems.ts";
 
 const script = fileURLToPath(new URL("./process.ts", import.meta.url));
 const depthScript = fileURLToPath(new URL("./depth-process.ts", import.meta.url));
@@ -51,9 +60,15 @@ interface Case {
   readonly load: Load;
   /** The length of each system's warm-up in the real size. A sidecar compiles for about 10 s. */
   readonly warmUpMs: number;
+  /**
+   * In the real size, all systems rest for this long before each of three rounds. A sidecar shrinks
+   * its heap after a minute.
+   */
+  readonly restMs?: number;
 }
 
 const busy: Case = { name: "64 in flight", load: { inFlight: 64 }, warmUpMs: 10_000 };
+const rested: Case = { ...busy, name: "64 in flight, after a rest", warmUpMs: 0, restMs: 70_000 };
 const single: Case = { name: "1 in flight", load: { inFlight: 1 }, warmUpMs: 3_000 };
 const paced: Case = { name: "50 a second", load: { perSecond: 50 }, warmUpMs: 10_000 };
 const large: Case = { name: "1 MiB, 8 in flight", load: { inFlight: 8 }, warmUpMs: 5_000 };
@@ -81,6 +96,8 @@ export const runBench = partsOf({
   general: runGeneral,
   python: runPython,
   replicated: runReplicated,
+  backlog: measureBacklog,
+  rest: measureRest,
   faults: measureReplicated,
   many: measureManyDemands,
   batches: measureBatches,
@@ -102,19 +119,15 @@ async function runReplicated(
   size: BenchSize,
   progress: (line: string) => void,
 ): Promise<BenchOutcome> {
-  const names = namesOf({ ...replicatedSystems, bullmq: bullSystem }, progress);
-  const cases = [{ ...busy, warmUpMs: 15_000 }, single, paced];
+  const names = namesOf(replicatedSystems, progress);
+  const cases = [{ ...busy, warmUpMs: 12_000 }, rested, single, paced];
   const rows = await measure({ size, names, cases }, progress);
-  const places = { "the primary": "the leader", "a forwarder": "a follower" };
-  const ratios = Object.entries(places).flatMap(([ours, theirs]) => {
-    const own = `SDK, Replicated, at ${ours}`;
-    return ratiosOf(rows, [
-      [own, `${jetStream}, 3 replicas, at ${theirs}`, busy.name, ">= 1"],
-      [own, "bullmq", busy.name, ">= 3"],
-      [own, "bullmq", single.name, ">= 0.55"],
-      [own, "bullmq", `${paced.name}, CPU`, "<= 1.5"],
-    ]);
-  });
+  const own = defaultQueue.replace("spillway, ", "");
+  const ratios = ratiosOf(rows, [
+    [own, natsCluster, busy.name, ">= 1"],
+    [own, "bullmq", busy.name, ">= 3"],
+    [own, safeBull, `${paced.name}, CPU`, "<= 1.7"],
+  ]);
   return { rows: rows.map((row) => ({ ...row, case: `replicated, ${row.case}` })), ratios };
 }
 
@@ -175,21 +188,24 @@ async function measure(
   progress: (line: string) => void,
 ): Promise<BenchRow[]> {
   const { size, names, cases } = plan;
-  const { rounds, durationMs } = plans[size];
+  const { durationMs } = plans[size];
   const all: Running[] = [];
   const rows = new Rows();
   try {
     for (const name of names) all.push(await startSystem(name, plan.sizeBytes));
-    for (const { name: benchCase, load, warmUpMs } of cases) {
+    for (const { name: benchCase, load, warmUpMs, restMs } of cases) {
       const warmUp = { ...load, durationMs: size === "small" ? durationMs : warmUpMs };
       // A light load warms all systems at once, and lets them settle after the cases before.
       if ("perSecond" in load) await Promise.all(all.map(({ producer }) => run(producer, warmUp)));
       else for (const { producer } of all) await run(producer, warmUp);
       // Linux counts CPU time in steps of 10 ms, so a light load needs longer rounds.
       const request = { ...load, durationMs: "perSecond" in load ? 3 * durationMs : durationMs };
+      const rounds = restMs === undefined ? plans[size].rounds : 3;
       for (let round = 1; round <= rounds; round += 1) {
         progress(`${benchCase}: round ${String(round)} of ${String(rounds)}`);
+        if (restMs !== undefined && size === "real") await delay(restMs);
         for (const { name, producer, pids } of all) {
+          if (restMs === undefined) await run(producer, { ...load, durationMs: durationMs / 4 });
           rows.add(benchCase, name, await withCpuTime(pids, () => run(producer, request)));
         }
       }

@@ -70,9 +70,9 @@ export const natsSystem = (storage: "Memory" | "File"): WorkSystem => ({
 
 /**
  * The same with three servers, each with a replica in memory. The worker is at the stream's leader,
- * and the producer at a server with this role.
+ * and the producer at a follower.
  */
-export const natsClusterSystem = (role: "leader" | "follower"): WorkSystem => ({
+export const natsClusterSystem: WorkSystem = {
   ...natsSystem("Memory"),
   async prepare(spawn) {
     const routePorts: number[] = [];
@@ -91,7 +91,7 @@ export const natsClusterSystem = (role: "leader" | "follower"): WorkSystem => ({
       }
       const ports = servers.map(({ setup }) => setup.port ?? 0);
       const leader = await eventually(() => leaderPort(ports[0] ?? 0), { intervalMs: 500 });
-      const port = ports.find((it) => (it === leader) === (role === "leader")) ?? 0;
+      const port = ports.find((it) => it !== leader) ?? 0;
       const pids = servers.flatMap((it) => it.pids);
       return { setup: { port, detail: String(leader) }, pids, close };
     } catch (error) {
@@ -99,7 +99,7 @@ export const natsClusterSystem = (role: "leader" | "follower"): WorkSystem => ({
       throw error;
     }
   },
-});
+};
 
 /** Each server is named after its port. */
 async function leaderPort(port: number): Promise<number> {

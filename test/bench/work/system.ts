@@ -47,6 +47,14 @@ export interface WorkSystem {
   provide(setup: Setup, address: Setup, result: Uint8Array): Promise<void>;
 }
 
+/** A system in which adding and working can be measured apart. */
+export interface BacklogSystem extends WorkSystem {
+  /** @returns a function that adds items with one call, and waits for their acknowledgement. */
+  adder(setup: Setup): (requests: readonly Uint8Array[]) => Promise<unknown>;
+  /** Starts a worker, whose jobs have no result. */
+  work(setup: Setup, slots: number, job: () => void | Promise<void>): { close(): Promise<unknown> };
+}
+
 /** A system whose producer and provider are not written in TypeScript. */
 export interface ForeignSystem extends Pick<WorkSystem, "missing" | "prepare"> {
   /** @returns a program that takes the arguments and messages of process.ts. */

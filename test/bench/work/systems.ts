@@ -1,7 +1,7 @@
-import { bullSystem } from "./bull.ts";
+import { bullSystem, replicatedBullSystem } from "./bull.ts";
 import { embeddedSystem } from "./embedded.ts";
 import { natsClusterSystem, natsSystem } from "./nats.ts";
-import type { WorkSystem } from "./system.ts";
+import type { BacklogSystem, WorkSystem } from "./system.ts";
 import { httpSystem, replicatedSystem, sdkSystem } from "./through-sidecars.ts";
 
 /** Everything that is compared, by the name in the table. */
@@ -19,10 +19,18 @@ export const durableSystems: Readonly<Record<string, WorkSystem>> = {
   "nats jetstream, file": natsSystem("File"),
 };
 
-/** Those with one queue on three pods or servers, by where the producer adds. */
+export const defaultQueue = "spillway, SDK, Replicated, at a forwarder";
+export const safeBull = "bullmq with a replica";
+export const natsCluster = "nats jetstream, 3 replicas, at a follower";
+
+/** The default queue, and BullMQ without a replica and with one. */
+export const backlogSystems: Readonly<Record<string, BacklogSystem>> = {
+  [defaultQueue]: replicatedSystem,
+  bullmq: bullSystem,
+  [safeBull]: replicatedBullSystem,
+};
+
 export const replicatedSystems: Readonly<Record<string, WorkSystem>> = {
-  "spillway, SDK, Replicated, at the primary": replicatedSystem("primary"),
-  "spillway, SDK, Replicated, at a forwarder": replicatedSystem("forwarder"),
-  "nats jetstream, 3 replicas, at the leader": natsClusterSystem("leader"),
-  "nats jetstream, 3 replicas, at a follower": natsClusterSystem("follower"),
+  ...backlogSystems,
+  [natsCluster]: natsClusterSystem,
 };

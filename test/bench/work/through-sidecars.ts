@@ -9,7 +9,15 @@ import { eventually } from "../../support/eventually.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
 import { socketCall } from "../../support/socket-client.ts";
 import { type Sidecars, startSidecars } from "../sidecars.ts";
-import { concurrency, type Producer, type Setup, type Spawn, type WorkSystem } from "./system.ts";
+import {
+  type BacklogSystem,
+  concurrency,
+  type Prepared,
+  type Producer,
+  type Setup,
+  type Spawn,
+  type WorkSystem,
+} from "./system.ts";
 
 const name = "work";
 export const contract = { name, request: BytesValueSchema, response: BytesValueSchema };
@@ -65,11 +73,11 @@ export async function startReplicatedSidecars(
   const names = ["web-a", "web-b", "web-c"];
   const [demand, capability] = manifestsOf(bytesContract);
   demand.spec.selector = { matchExpressions: [{ key: "app", operator: "In", values: names }] };
-  demand.spec.queue = { maxItems: 20_000 };
+  demand.spec.queue = {};
   const demands = Array.from({ length: count }, (_, at) => (at === 0 ? name : `${name}-${at}`));
   const manifests = demands.map((it) => ({ ...demand, metadata: { name: it } }));
   const plan = { programs: ["worker", ...names], manifests: [...manifests, capability], checkout };
-  return { ...(await startSidecars(spawn, plan)), names, demands };
+  return { ...(await startSidecars(spawn, { ...plan, hasDefaultLimit: true })), names, demands };
 }
 
 /**
@@ -136,21 +144,39 @@ export const sdkSystem: WorkSystem = {
   },
 };
 
-/** The same programs with a replicated queue. The producer is at a pod with this role. */
-export const replicatedSystem = (role: "primary" | "forwarder"): WorkSystem => ({
+/** Starts the sidecars of a replicated queue. The producer is at a forwarder. */
+export async function prepareReplicated(spawn: Spawn, checkout?: string): Promise<Prepared> {
+  const running = await startReplicatedSidecars(spawn, 1, checkout);
+  const [worker, ...producers] = running.socketPaths;
+  try {
+    const producer = producers[(await awaitRoles(running)).forwarder];
+    return { ...running, setup: { detail: JSON.stringify([producer, worker]) } };
+  } catch (error) {
+    await running.close();
+    throw error;
+  }
+}
+
+/** The same programs with the default queue. */
+export const replicatedSystem: BacklogSystem = {
   ...sdkSystem,
-  async prepare(spawn) {
-    const running = await startReplicatedSidecars(spawn);
-    const [worker, ...producers] = running.socketPaths;
-    try {
-      const producer = producers[(await awaitRoles(running))[role]];
-      return { ...running, setup: { detail: JSON.stringify([producer, worker]) } };
-    } catch (error) {
-      await running.close();
-      throw error;
-    }
+  prepare: prepareReplicated,
+  adder(setup) {
+    CML.Config.useSidecar(socketsOf(setup).producer);
+    const demand = new Demand(contract);
+    return (values) =>
+      values.length === 1
+        ? demand.add({ value: values[0] })
+        : demand.addMany(values.map((value) => ({ value })));
   },
-});
+  work(setup, slots, job) {
+    CML.Config.useSidecar(socketsOf(setup).worker);
+    return new Capability({ ...contract, concurrency: slots }, async () => {
+      await job();
+      return {};
+    });
+  },
+};
 
 /** @returns a function that posts JSON on kept-alive connections, and resolves to the answer. */
 function jsonClient(socketPath: string, moreHeaders: Readonly<Record<string, string>> = {}) {
