@@ -129,7 +129,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "proposed-backup-does-not-take-over",
     checker: "needless-loss",
-    firstSeed: 3_237,
+    firstSeed: 1_222,
     file: `${folder}queue-pod.ts`,
     from: "changes.proposedIn === term.number",
     to: "false",
