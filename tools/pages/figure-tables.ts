@@ -12,6 +12,7 @@ import { savedReport } from "./performance-page.ts";
 const sdk = "spillway, SDK";
 const http = "spillway, HTTP";
 const replicated = "spillway, SDK, Replicated, at a forwarder";
+const safeBull = "bullmq with a replica";
 const express = "Express, users change replica";
 
 /** @throws {Error} when the saved report has no such row. */
@@ -26,6 +27,11 @@ function rowOf(benchCase: string, system: string, bench: string): BenchRow {
 function cell(benchCase: string, system: string, bench = "sessions"): string {
   const { median, unit } = rowOf(benchCase, system, bench);
   return `${figure(median)} ${unit}`;
+}
+
+/** The figures of the default queue have a report of their own. */
+function workReportOf(benchCase: string): string {
+  return benchCase.startsWith("replicated, ") ? "queue" : "work";
 }
 
 function besideRedis(): string {
@@ -67,7 +73,7 @@ function cpuOfItem(): string {
   ] as const;
   return table(
     ["items of 128 bytes", "CPU time of all programs and sidecars"],
-    rows.map(([title, name, system]) => [title, cell(`${name}, CPU`, system, "work")]),
+    rows.map(([title, name, system]) => [title, cell(`${name}, CPU`, system, workReportOf(name))]),
   );
 }
 
@@ -98,22 +104,36 @@ function workBesideRivals(): string {
   return table(
     ["rate of items of 128 bytes with their results", "÷ BullMQ", "÷ NATS JetStream"],
     rows.map(([title, name, ours, jetStream]) => {
-      const rateOf = (system: string): number => rowOf(name, system, "work").median;
+      const rateOf = (system: string): number => rowOf(name, system, workReportOf(name)).median;
       return [title, ...["bullmq", jetStream].map((it) => figure(rateOf(ours) / rateOf(it)))];
     }),
   );
 }
 
-function besideBullMqAndRedis(): string {
-  const jobs = (name: string): string[] =>
-    [replicated, "bullmq"].map((system) => cell(`replicated, ${name}`, system, "work"));
+function besideBullMq(): string {
+  const rows = Object.entries({
+    "jobs with their results, 64 in flight": "64 in flight",
+    "the same, in the first second after a minute of rest": "64 in flight, after a rest",
+    "one job with its result": "1 in flight, p50",
+    "one add": "one add, p50",
+    "adds in bulk": "bulk add",
+    "a backlog of empty jobs, 64 slots": "drain, 64 slots",
+    "the same, 1 slot": "drain, 1 slot",
+    "a backlog of jobs of 10 ms, 64 slots": "drain, 64 slots, jobs of 10 ms",
+    "the same, with 1 slot": "drain, 1 slot, jobs of 10 ms",
+    "CPU time at 50 jobs a second": "50 a second, CPU",
+  }).map(([title, name]) => [
+    title,
+    ...[replicated, safeBull, "bullmq"].map((it) => cell(`replicated, ${name}`, it, "queue")),
+  ]);
+  return table(["jobs", "Spillway", "BullMQ, with a replica", "BullMQ, without one"], rows);
+}
+
+function besideOneRedis(): string {
   const calls = (name: string): string[] => [cell(name, sdk), cell(name, "redis-server")];
   return table(
-    ["", "Spillway", "BullMQ or Redis"],
+    ["sessions", "Spillway", "Redis"],
     [
-      ["jobs with their results, 64 in flight", ...jobs("64 in flight")],
-      ["jobs with their results, one at a time", ...jobs("1 in flight")],
-      ["CPU time at 50 jobs a second", ...jobs("50 a second, CPU")],
       ["reads of cached sessions, 64 in flight", ...calls("reads, 64 in flight")],
       ["writes of sessions, 64 in flight", ...calls("writes, 64 in flight")],
       [
@@ -131,7 +151,8 @@ function besideBullMqAndRedis(): string {
 }
 
 const tables: Readonly<Record<string, () => string>> = {
-  "beside BullMQ and Redis": besideBullMqAndRedis,
+  "beside BullMQ": besideBullMq,
+  "beside Redis": besideOneRedis,
   "sessions beside Redis": besideRedis,
   "CPU of shared sessions": cpuOfSessions,
   "idle processes": idleProcesses,

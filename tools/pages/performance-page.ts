@@ -22,8 +22,11 @@ const questions: Readonly<Record<string, string>> = {
     "What a program gets through the Redis protocol, beside `redis-server`, and what a search costs.",
   table:
     "A session read or written, beside caches in one process, an embedded database and servers.",
-  transport: "A message on a peer connection, with mutual TLS, beside plain TCP and gRPC.",
-  work: "An item from end to end, beside two queue servers. Lines with `Replicated` measure the default. Those that name no durability measure `Memory`.",
+  transport:
+    "A message between two sidecars, beside plain TCP and gRPC. **Peer lane** is what sidecars use: a channel with mutual TLS, framing, flow control and heartbeats. **Carrier** is the WebTransport stream below it, and **bare package** the WebTransport library with its own stream API.",
+  queue:
+    "The default queue beside BullMQ and JetStream: round trips, adds, and draining a backlog. Rounds are sustained unless they say otherwise.",
+  work: "Other durabilities and clients, and faults. Lines with `Replicated` measure the default. Those that name no durability measure `Memory`.",
   batches:
     "A batch with its parent beside a flow of BullMQ, a bulk cancel, and their cost to other items.",
   postgres:
@@ -34,6 +37,8 @@ const questions: Readonly<Record<string, string>> = {
 /** The reports that are parts of another benchmark. */
 const commands: Readonly<Record<string, string>> = {
   overload: "sessions overload scripts writes",
+  queue: "work replicated backlog rest",
+  work: "work general python faults many",
   batches: "work batches",
 };
 
@@ -82,7 +87,7 @@ export function performancePage(made: string, reportOf: FindReport = savedReport
 Each section is one run on the machine that it names: run them on yours. Ratios within a run say more than absolute numbers.
 Each benchmark describes its method in its folder in \`test/bench\`.
 
-In [Work](#work) and [Sessions](#sessions), the rows **SDK**, **Python** and **HTTP** are what a program in a pod gets: it calls a real sidecar
+In [Queue](#queue), [Work](#work) and [Sessions](#sessions), the rows **SDK**, **Python** and **HTTP** are what a program in a pod gets: it calls a real sidecar
 through its socket. The rows **embedded** are the engine alone, called inside its own process. A program with a sidecar does not reach
 them. **CPU** is the time of all processes of a system together: programs, and sidecars or servers.
 [The profiles](decisions/performance.md) say where that time goes.
