@@ -37,7 +37,7 @@ const kinds = {
     singular: "demand",
     shortName: "dmd",
     description:
-      "A Demand asks for work. Each selected pod has a queue, and providers take items from it.",
+      "A Demand is a job queue. The selected pods add items to it, and providers take them.",
     selectableFields: [...contractFields, ".spec.paused"],
   },
   Capability: {

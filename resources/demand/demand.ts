@@ -188,7 +188,7 @@ export const maxProvidersOfOwnQueue = 10;
 
 const fields = z.strictObject({
   contract: contractField,
-  selector: selectorField("Pods that ask for this work. Their sidecars have the queue."),
+  selector: selectorField("Pods that ask for this work. Their sidecars share one queue."),
   desiredProviders: z
     .int()
     .min(1)

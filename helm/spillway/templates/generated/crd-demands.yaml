@@ -29,7 +29,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A Demand asks for work. Each selected pod has a queue, and providers take items from it.
+          description: A Demand is a job queue. The selected pods add items to it, and providers take them.
           required:
             - spec
           properties:
@@ -171,7 +171,7 @@ spec:
                               message: is malformed. Write bytes in base64.
                 selector:
                   type: object
-                  description: Pods that ask for this work. Their sidecars have the queue.
+                  description: Pods that ask for this work. Their sidecars share one queue.
                   x-kubernetes-map-type: atomic
                   x-kubernetes-validations:
                     - rule: (has(self.matchLabels) && size(self.matchLabels) > 0) || (has(self.matchExpressions) && size(self.matchExpressions) > 0)
