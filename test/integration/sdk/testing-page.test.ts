@@ -1,37 +1,23 @@
 /** The files and commands of docs/testing.md, with the packages as a user installs them. */
-import { execFile } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
-import { promisify } from "node:util";
 import { beforeAll, expect, test } from "vitest";
 import { usersFolder } from "../../support/packed-package.ts";
+import { runIn, writePageFiles } from "../../support/page-files.ts";
 import { hasPython, needsPython, pythonPath } from "../../support/python.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 
 const page = readFileSync(join(top, "docs/testing.md"), "utf8");
-const blocks = blocksOf(page);
-const commands = blocks.filter(({ language }) => language === "sh").map(({ text }) => text);
+const commands = blocksOf(page)
+  .filter(({ language }) => language === "sh")
+  .map(({ text }) => text);
 const folder = usersFolder(["vitest", ".bin/vitest"]);
 
-beforeAll(() => {
-  writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
-  for (const { line, text } of blocks.filter(({ language }) => language !== "sh")) {
-    const name = /`([\w.]+)`:$/.exec(page.split("\n")[line - 3] ?? "")?.[1];
-    if (name === undefined) throw new Error(`the block in line ${line} has no name`);
-    writeFileSync(join(folder, name), text);
-  }
-});
+beforeAll(() => writePageFiles(page, folder));
 
-/** @returns what the command prints. It rejects if the command fails, or does not end by itself. */
-async function run(command: string, own: NodeJS.ProcessEnv = {}): Promise<string> {
-  const kept = Object.entries(process.env).filter(([name]) => !/^(VITEST|npm_)/.test(name));
-  const env = { ...Object.fromEntries(kept), NO_COLOR: "1", ...own };
-  const options = { cwd: folder, env, timeout: 120_000 };
-  const { stdout, stderr } = await promisify(execFile)("sh", ["-ec", command], options);
-  return stdout + stderr;
-}
+const run = (command: string, own?: NodeJS.ProcessEnv) => runIn(folder, command, own);
 
 test("each command of the page has a test here", () => {
   expect(commands).toHaveLength(3);

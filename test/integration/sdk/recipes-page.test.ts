@@ -1,0 +1,33 @@
+/** The files of docs/recipes.md, with the checks in recipes/. */
+import { cpSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { beforeAll, expect, test } from "vitest";
+import { usersFolder } from "../../support/packed-package.ts";
+import { runIn, writePageFiles } from "../../support/page-files.ts";
+import { hasPython, needsPython, pythonPath } from "../../support/python.ts";
+import { skipUnless } from "../../support/skip-unless.ts";
+import { top } from "../../tidy/tree.ts";
+
+const folder = usersFolder(["@types/node"]);
+
+beforeAll(() => {
+  writePageFiles(readFileSync(join(top, "docs/recipes.md"), "utf8"), folder);
+  cpSync(join(import.meta.dirname, "recipes"), folder, { recursive: true });
+});
+
+test("the recipes in TypeScript compile, and do what the page says", async () => {
+  const tsc = join(top, "node_modules/@typescript/native/bin/tsc");
+  await runIn(
+    folder,
+    `node ${tsc} --noEmit --strict --skipLibCheck --module nodenext --types node *.ts`,
+  );
+  expect(await runIn(folder, "node --test checks.mjs")).toMatch(/pass 5\b/);
+});
+
+skipUnless(hasPython(), needsPython)("Python", () => {
+  test("the recipes do what the page says", async () => {
+    expect(
+      await runIn(folder, `${pythonPath()} -m pytest -p spillway._pytest_plugin checks.py`),
+    ).toContain("5 passed");
+  });
+});

@@ -1,0 +1,97 @@
+"""Runs beside the files of docs/recipes.md. The environment records keys, and does not apply them."""
+
+import json
+from datetime import timedelta
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from threading import Thread
+
+import django
+import pytest
+import spillway
+from django.conf import settings
+from django.core.management import call_command
+from django.db import transaction
+from django.test import RequestFactory
+
+settings.configure(
+    DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}},
+    INSTALLED_APPS=["django.contrib.auth", "django.contrib.contenttypes"],
+)
+django.setup()
+
+
+def test_a_429_holds_the_tenant(spillway_environment):
+    import webhooks
+
+    class Tenant(BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.rfile.read(int(self.headers["content-length"]))
+            self.send_response(statuses.pop(0))
+            self.send_header("retry-after", "60")
+            self.end_headers()
+
+    statuses = [429, 200]
+    with HTTPServer(("127.0.0.1", 0), Tenant) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        webhooks.notify("ann", {"url": f"http://127.0.0.1:{server.server_port}", "event": {}})
+        spillway_environment.workers.append(webhooks.worker)
+        with pytest.raises(spillway.RetryableError) as raised:
+            spillway_environment.run()
+        spillway_environment.run()
+        server.shutdown()
+    [job] = spillway_environment.added(webhooks.webhooks)
+    assert raised.value.hold_key_ms == 60_000
+    assert job.options == {"fairness_key": "ann"}
+    assert job.outcome.result() is None
+
+
+def test_entries_and_edits_have_their_keys(spillway_environment):
+    import ledger
+    import search
+
+    ledger.book({"id": "1", "account": "ann"})
+    search.document_changed("7")
+    spillway_environment.workers.extend([ledger.worker, search.worker])
+    spillway_environment.run()
+    [entry] = spillway_environment.added(ledger.ledger)
+    [edit] = spillway_environment.added(search.reindex)
+    assert entry.options == {"ordering_key": "ann", "idempotency_key": "1"}
+    assert edit.options == {"unique_key": "7", "delay_seconds": 5}
+    assert (ledger.applied, search.indexed) == ([entry.request], ["7"])
+
+
+def test_a_client_polls_for_its_report(spillway_environment):
+    import reports
+
+    request = RequestFactory().post("/", {"year": 2030}, content_type="application/json")
+    job_id = reports.start(request)["location"].split("/")[-1]
+    assert json.loads(reports.poll(None, job_id).content) == {"state": "pending"}
+    spillway_environment.workers.append(reports.worker)
+    spillway_environment.run()
+    assert json.loads(reports.poll(None, job_id).content)["url"] == "/files/report-2030.pdf"
+    assert reports.poll(None, "nonsense").status_code == 404
+
+
+def test_a_digest_adds_the_next(spillway_environment):
+    import digests
+
+    run_at = spillway_environment.now + timedelta(days=1)
+    digests.subscribers.add("ann")
+    digests.schedule("ann", run_at)
+    spillway_environment.workers.append(digests.worker)
+    spillway_environment.run()
+    [_, following] = spillway_environment.added(digests.digests)
+    assert abs(following.options["run_at"] - run_at - timedelta(weeks=1)) < timedelta(seconds=1)
+    assert digests.sent == ["ann"]
+
+
+def test_only_a_commit_adds_the_mail(spillway_environment):
+    import signup
+
+    call_command("migrate", verbosity=0)
+    with transaction.atomic():
+        signup.sign_up("ann")
+        transaction.set_rollback(True)
+    assert spillway_environment.added(signup.mails) == []
+    signup.sign_up("bob")
+    assert len(spillway_environment.added(signup.mails)) == 1
