@@ -61,15 +61,25 @@ interface Collection {
   readonly flavor?: "last-resort";
 }
 
-let gc: ((collection: Collection) => void) | undefined;
+type Collector = (collection: Collection) => void;
+
+let gc: Collector | undefined;
 
 /** Collects garbage at once, and blocks meanwhile. Source: `src/extensions/gc-extension.cc`. */
 export function collectGarbage(collection: Collection): void {
-  if (gc === undefined) {
-    // The flag is read when a context is created.
-    setFlagsFromString("--expose-gc");
-    gc = runInNewContext("gc") as (collection: Collection) => void;
-    setFlagsFromString("--no-expose-gc");
-  }
+  gc ??= exposeCollector();
   gc(collection);
+}
+
+function exposeCollector(): Collector {
+  // The flag is read when a context is created.
+  setFlagsFromString("--expose-gc");
+  const collect: unknown = runInNewContext("gc");
+  setFlagsFromString("--no-expose-gc");
+  if (!isCollector(collect)) throw new Error("unreachable: a V8 without gc");
+  return collect;
+}
+
+function isCollector(value: unknown): value is Collector {
+  return typeof value === "function";
 }

@@ -50,9 +50,13 @@ export interface WorkSystem {
 /** A system in which adding and working can be measured apart. */
 export interface BacklogSystem extends WorkSystem {
   /** @returns a function that adds items with one call, and waits for their acknowledgement. */
-  adder(setup: Setup): (requests: readonly Uint8Array[]) => Promise<unknown>;
+  readonly adder: (setup: Setup) => (requests: readonly Uint8Array[]) => Promise<unknown>;
   /** Starts a worker, whose jobs have no result. */
-  work(setup: Setup, slots: number, job: () => void | Promise<void>): { close(): Promise<unknown> };
+  readonly work: (
+    setup: Setup,
+    slots: number,
+    job: () => void | Promise<void>,
+  ) => { close(): Promise<unknown> };
 }
 
 /** A system whose producer and provider are not written in TypeScript. */

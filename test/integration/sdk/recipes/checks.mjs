@@ -8,6 +8,7 @@ import { useTestEnvironment } from "spillway/testing";
 
 const spillway = useTestEnvironment();
 beforeEach(() => spillway.reset());
+const recipe = (name) => import(`./${name}.ts`);
 
 test("a tenant that says 429 is left alone, and another keeps its rate", async (t) => {
   const calls = [];
@@ -20,7 +21,7 @@ test("a tenant that says 429 is left alone, and another keeps its rate", async (
   t.after(() => server.close().closeAllConnections());
   const count = (tenant) => calls.filter((it) => it === `/${tenant}`).length;
   await spillway.reset({ manifests: "webhooks.yaml" });
-  const { notify } = await import("./webhooks.ts");
+  const { notify } = await recipe("webhooks");
   for (const tenant of ["ann", "bob"]) {
     const url = `http://127.0.0.1:${server.address().port}/${tenant}`;
     for (let id = 0; id < 10; id++) await notify(tenant, { url, event: { id: `${id}` } });
@@ -34,7 +35,7 @@ test("a tenant that says 429 is left alone, and another keeps its rate", async (
 });
 
 test("an entry that fails holds up only its own account", async () => {
-  const { bank, book } = await import("./ledger.ts");
+  const { bank, book } = await recipe("ledger");
   const applied = [];
   let isDown = true;
   bank.apply = ({ id }) => {
@@ -50,7 +51,7 @@ test("an entry that fails holds up only its own account", async () => {
 });
 
 test("many edits are indexed once, and endless ones after ten delays", async () => {
-  const { documentChanged, indexed } = await import("./search.ts");
+  const { documentChanged, indexed } = await recipe("search");
   for (let second = 0; second < 52; second++) {
     assert.equal(indexed.length, second < 50 ? 0 : 1);
     await documentChanged("7");
@@ -61,7 +62,7 @@ test("many edits are indexed once, and endless ones after ten delays", async () 
 });
 
 test("a client polls for its report", async () => {
-  const { poll, start } = await import("./reports.ts");
+  const { poll, start } = await recipe("reports");
   const started = await start(
     new Request("http://shop", { method: "POST", body: '{"year":2030}' }),
   );
@@ -75,7 +76,7 @@ test("a client polls for its report", async () => {
 });
 
 test("a user gets one digest a week until they unsubscribe", async () => {
-  const { schedule, sent, subscribers } = await import("./digests.ts");
+  const { schedule, sent, subscribers } = await recipe("digests");
   const dayMs = 86_400_000;
   subscribers.add("ann");
   for (const days of [1, 2]) await schedule("ann", new Date(spillway.now.getTime() + days * dayMs));
