@@ -35,6 +35,8 @@ export type Phase =
       readonly base: QueueVersion | undefined;
       /** Bounded by the senders' limits on pending adds, and by the time that a restore takes. */
       readonly deferred: QueuePodInput[];
+      /** The connection to the backup is lost, so that pod hears no heartbeats. */
+      isDisconnected?: boolean;
     }
   /** `hasPaused`: a switchover has timed out in this term, so the next requests need no pause. */
   | { readonly name: "primary"; readonly primary: Primary; readonly hasPaused: boolean }

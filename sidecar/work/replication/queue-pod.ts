@@ -27,6 +27,8 @@
  * a busy node that takes many seconds, so each tick converts one slice, and I/O runs between ticks.
  * - A new primary frees each record that it has restored. Its ticks send heartbeats to its backup,
  *   so it is replaced only if it hangs. It defers adds, channels and calls, and a stop waits too.
+ *   If it loses the connection to a stopping backup, it asks for a term without that pod, which
+ *   would otherwise take the queue back, and end with it.
  *   An add still times out after 20 s. Leases last a whole duration from the end of the restore.
  * - If a later term names another primary meanwhile, the restored records go back to the replica.
  *   The disk is written only after the last slice, so it always has the whole replica.
@@ -82,7 +84,7 @@
  * **Failures.**
  * - A pod is silent: its partner asks for a term without it. A pod that hears no third pod waits
  *   longer (witnesses.ts), or one that reaches only the authority would take the queue from all.
- *   So does a stopping pod whose partner stays.
+ *   So does a stopping pod whose partner stays, and that partner needs no third pod.
  * - The authority is unavailable: the pair continues. If one of them fails too, the queue waits.
  *   The pods that notice it try to reach the authority every second (`waitsForTerm`).
  * - Primary and backup have both ended: the authority names the pod with the newest old replica.
@@ -387,8 +389,11 @@ export class QueuePod {
       if (phase.name === "backup") this.#watchPrimary(term, phase, nowMs);
       if ("primary" in phase) this.#lead(phase, term, { nowMs, isHeartbeat });
       if (isHeartbeat) this.#probe(nowMs);
-      if (isHeartbeat && phase.name === "restoring" && term.backup !== undefined) {
-        this.#outbox.sendRestoring(term.backup.nodeId, nowMs);
+      if (phase.name === "restoring" && term.backup !== undefined) {
+        if (isHeartbeat) this.#outbox.sendRestoring(term.backup.nodeId, nowMs);
+        if (phase.isDisconnected && this.#witnesses.outlasts(term.backup)) {
+          this.#request({ after: term, primary: term.primary, backup: undefined });
+        }
       }
     }
     if (this.#isDraining) this.#leaveIfDone(nowMs);
@@ -492,7 +497,13 @@ export class QueuePod {
       this.#forwarder.repeatAll(nowMs);
       this.#unansweredSinceMs = input.type === "podConnected" ? Infinity : nowMs;
     }
-    if (nodeId === this.#term?.backup?.nodeId) this.#primary?.wake();
+    if (nodeId === this.#term?.backup?.nodeId) {
+      this.#primary?.wake();
+      const isLost = input.type === "podDisconnected";
+      if (phase.name === "restoring" && !(isLost && input.only === "theirs")) {
+        phase.isDisconnected = isLost;
+      }
+    }
     if (input.type === "podConnected")
       this.#outbox.perform(this.#primary?.resend(nodeId) ?? [], nowMs);
     else if (input.only === "ours") return;

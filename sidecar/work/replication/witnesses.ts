@@ -14,7 +14,10 @@ export interface Patience {
   readonly stoppingMs: number;
 }
 
-/** A pod with a witness always asks before its partner without one, so the better side goes on. */
+/**
+ * A pod with a witness always asks before its partner without one, so the better side goes on. But
+ * a pod that stays needs no witness against a stopping partner, and so asks before that one.
+ */
 export const patience = {
   primary: { witnessedMs: 3_000, aloneMs: 15_000, stoppingMs: 8_000 },
   backup: { witnessedMs: 5_000, aloneMs: 10_000, stoppingMs: 12_000 },
@@ -83,6 +86,11 @@ export class Witnesses {
     return !hasEnded(member, pod) && pod?.state !== "stopping";
   }
 
+  /** Whether this pod stays, and its partner does not. */
+  outlasts(partner: Member): boolean {
+    return this.#pods.get(this.#self)?.state !== "stopping" && !this.isStaying(partner);
+  }
+
   /** A pod outside the term is no longer listed once it has ended. */
   isListed({ nodeId }: Member): boolean {
     return this.#pods.has(nodeId);
@@ -109,7 +117,7 @@ export class Witnesses {
     if (this.hasEnded(partner)) return true;
     const hasWitness = this.#heardAtMs > silence.sinceMs + inFlightMs;
     const isStopping = this.#pods.get(this.#self)?.state === "stopping";
-    const waitMs = hasWitness ? wait.witnessedMs : wait.aloneMs;
+    const waitMs = hasWitness || this.outlasts(partner) ? wait.witnessedMs : wait.aloneMs;
     const leastMs = isStopping && this.isStaying(partner) ? wait.stoppingMs : 0;
     return silence.nowMs - silence.sinceMs >= Math.max(waitMs, leastMs);
   }

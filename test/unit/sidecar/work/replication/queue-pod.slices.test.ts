@@ -67,6 +67,27 @@ describe("a takeover in slices", () => {
     expect(rig.term).toMatchObject({ number, primary: { nodeId: "c" } });
   });
 
+  test("a pod that stops does not take the queue back from one that cannot reconnect", () => {
+    const rig = longQueue();
+    rig.set("stopping", "a");
+    rig.wait(1_000);
+    rig.carry = () => undefined;
+    rig.give("c", { type: "podDisconnected", nodeId: "a" });
+    rig.wait(15_000);
+    rig.set("ended", "a");
+    waitForPrimary(rig, "c");
+    expect([rig.term.primary.nodeId, rig.queue.openItems]).toEqual(["c", 100]);
+    expect(rig.term.primarySince).toBe(rig.term.number - 1);
+  });
+
+  test("a primary that hears nobody goes on before its stopping backup does", () => {
+    const rig = longQueue();
+    rig.carry = () => undefined;
+    rig.set("stopping", "c");
+    rig.wait(14_000);
+    expect(rig.term).toMatchObject({ primary: { nodeId: "a" }, backup: undefined });
+  });
+
   test("it begins when the pod is deleted, although the preStop hook comes later", () => {
     const rig = longQueue();
     rig.delete("a");
