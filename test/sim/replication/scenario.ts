@@ -73,7 +73,7 @@ function run<Of extends Demand>(
     ...{ world, random, promises, options, hasShortItems },
     network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
     gatherMs: random.pick([0, 2, 20]),
-    requestBytes: seed % 8 === 2 ? 140_000 : 2,
+    requestBytes: seed % 8 === 2 && !hasShortItems ? 140_000 : 2,
     isEncoded: seed % 32 === 1,
     watchesLate: seed % 10 === 6,
     isCrowded: seed % 6 === 5,

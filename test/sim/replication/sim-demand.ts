@@ -210,7 +210,15 @@ export class SimDemand {
     if (isForgotten) this.dependencies.promises.queueLost();
     if (term.isClosed === true) this.#lastPair = [];
     else if (backup !== undefined) this.#lastPair = [primary, backup];
+    this.#allowWorseSide(before, term);
     if (this.#isAimed) this.#fault();
+  }
+
+  /** A member goes on without its stopping partner, even if it reaches only the operator. */
+  #allowWorseSide(last: Term | undefined, { primary, backup }: Term): void {
+    const partner = isSameMember(last?.primary, primary) ? last?.backup : last?.primary;
+    if (backup !== undefined || this.pods.get(partner?.nodeId ?? "")?.isStopping !== true) return;
+    this.#hurtAll(this.pods.get(primary.nodeId)?.hurtUntilMs ?? 0);
   }
 
   #isForgotten(last: Term | undefined, recovered: Term): boolean {
