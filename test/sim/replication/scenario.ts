@@ -92,8 +92,8 @@ function run<Of extends Demand>(
       (weather === "rollouts" || world.nowMs >= calmAtMs) && promises.missing() === undefined;
     while (world.nowMs < endAtMs && !isOver()) world.run(world.nowMs + 5_000, () => false);
     promises.checkRate();
-    // A time is skipped while the item before it waits, and limits can make it wait.
-    const isLimited = (options.rateLimit ?? options.maxRunning) !== undefined;
+    // A time is skipped while the item before it waits, as under a limit or behind a burst.
+    const isLimited = hasShortItems || (options.rateLimit ?? options.maxRunning) !== undefined;
     const isSteady = weather === "rollouts" && !(demand instanceof ScaledDemand);
     if (isSteady && !isLimited) promises.checkTimes(busyUntilMs / periodMs - 1);
     const missing = promises.missing();

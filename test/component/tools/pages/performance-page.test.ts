@@ -9,7 +9,7 @@ function report(bench: string): BenchReport {
 }
 
 describe("the performance page", () => {
-  test.each([["work"], ["sidecar"], ["transport"], ["operator"], ["control"]])(
+  test.each([["table"], ["sidecar"], ["transport"], ["operator"], ["control"]])(
     "shows %s once its report is saved, and no benchmark without one",
     (name) => {
       const page = performancePage("made", (asked) => (asked === name ? report(name) : undefined));

@@ -252,6 +252,7 @@ function act(
       return;
     case "release":
       worker.release(lease);
+      if (!item.started) item.acquired -= 1;
       item.state = "ready";
       return;
     default:
