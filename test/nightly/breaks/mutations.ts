@@ -30,6 +30,20 @@ export const mutations: readonly SourceBreak[] = [
     to: "await this.#fs.rm(",
   },
   {
+    name: "quiescent-backup-never-wakes",
+    checker: "test/unit/sidecar/work/replication/queue-pod.test.ts",
+    file: "sidecar/work/replication/queue-pod.ts",
+    from: "phase.heardAtMs = nowMs - probeAfterMs;",
+    to: "return;",
+  },
+  {
+    name: "waiting-pod-backs-off",
+    checker: "test/unit/sidecar/work/replication/queue-pod.test.ts",
+    file: "sidecar/work/replication/queue-pod.ts",
+    from: "if (this.#farewell !== undefined || this.#isRemoved || this.#ownTerm) return false;",
+    to: "return false;",
+  },
+  {
     name: "slow-worker-keeps-its-items",
     checker: "test/unit/sidecar/work/provider/lease-ahead.test.ts",
     file: "sidecar/work/provider/lease-ahead.ts",

@@ -143,14 +143,6 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: "true",
   },
   {
-    name: "quiescent-backup-never-wakes",
-    checker: "wait",
-    firstSeed: 108,
-    file: `${folder}queue-pod.ts`,
-    from: "phase.heardAtMs = nowMs - probeAfterMs;",
-    to: "return;",
-  },
-  {
     name: "stopping-primary-does-not-stay",
     checker: "queue-lost",
     firstSeed: 181,
@@ -324,13 +316,5 @@ export const replicationBreaks: readonly SourceBreak[] = [
     file: "sidecar/terms/term-authority.ts",
     from: '{ term, cause: "abandoned" }',
     to: '{ term, cause: "finished" }',
-  },
-  {
-    name: "waiting-pod-backs-off",
-    checker: "wait",
-    firstSeed: 558,
-    file: `${folder}queue-pod.ts`,
-    from: "if (this.#farewell !== undefined || this.#isRemoved || this.#ownTerm) return false;",
-    to: "return false;",
   },
 ];

@@ -337,3 +337,27 @@ test("a backup on the primary's host is replaced, but only by a pod on another h
   rig.wait(2_000);
   expect(rig.term).toMatchObject({ number: 3, backup: { nodeId: "b" } });
 });
+
+describe("the backup of an idle queue, whose connection to the primary is lost", () => {
+  function disconnected(): PodsRig {
+    const rig = new PodsRig();
+    rig.wait(2_000);
+    expect([rig.pod("c").isQuiescent, rig.pod("c").waitsForTerm(rig.nowMs)]).toEqual([true, false]);
+    rig.frozen = "a";
+    rig.give("c", { type: "podDisconnected", nodeId: "a" });
+    return rig;
+  }
+
+  test("wakes up, and takes over", () => {
+    const rig = disconnected();
+    rig.wait(5_000);
+    expect(rig.term.primary.nodeId).toBe("c");
+  });
+
+  test("says that it waits for the authority, so that its sidecar does not back off", () => {
+    const rig = disconnected();
+    rig.isAuthorityAway = true;
+    rig.wait(5_000);
+    expect(rig.pod("c").waitsForTerm(rig.nowMs)).toBe(true);
+  });
+});
