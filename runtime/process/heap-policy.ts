@@ -24,7 +24,7 @@ const maxShareToGrow = 0.5;
 /** A trim walks all free blocks, so it is repeated only after the memory has changed this much. */
 const trimAfterBytes = 1_048_576;
 
-/** What the garbage collector favours. */
+/** The goal of the garbage collector. With `neither`, V8 uses its defaults. */
 export type HeapMode = "speed" | "neither" | "memory";
 
 export interface HeapPolicyComponents {

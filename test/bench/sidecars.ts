@@ -28,7 +28,7 @@ export interface SidecarsPlan {
   readonly hasDefaultLimit?: boolean;
 }
 
-/** What Node and V8 make of a container with 576 MiB. */
+/** The limits that Node and V8 derive from a container with 576 MiB. */
 const defaultLimitFlags = [
   "--max-old-space-size=288",
   "--max-semi-space-size=16",

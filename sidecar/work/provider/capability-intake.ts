@@ -37,7 +37,7 @@ export function handleDeliveries(
       return;
     }
   }
-  // The queue has sent these before it learned of the hold.
+  // Until a hold is confirmed, deliveries may be older than it, and may have the held key.
   if (channel.holdToken === undefined) return;
   if (state.leases.get(channel.holdToken) === undefined) channel.holdToken = undefined;
   else releaseParkedOf(state, channel.target);

@@ -217,7 +217,7 @@ export function sendChangedSettings(state: DemandState, before: DemandOptions): 
     if (channel.phase === "admitted") sendAdmit(state, channel, []);
 }
 
-/** See ../provider/lease-ahead.ts. */
+/** An item that is leased ahead would use up a limit before it has started. */
 function mayLeaseAhead({ maxRunning, rateLimit }: DemandOptions): boolean {
   return [maxRunning, rateLimit].every((it) => (it?.demand ?? it?.perKey) === undefined);
 }

@@ -27,9 +27,9 @@
  * a busy node that takes many seconds, so each tick converts one slice, and I/O runs between ticks.
  * - A new primary frees each record that it has restored. Its ticks send heartbeats to its backup,
  *   so it is replaced only if it hangs. It defers adds, channels and calls, and a stop waits too.
- *   If it loses the connection to a stopping backup, it asks for a term without that pod, which
- *   would otherwise take the queue back, and end with it.
  *   An add still times out after 20 s. Leases last a whole duration from the end of the restore.
+ * - If it loses the connection to a stopping backup, it requests a term without that pod. The
+ *   backup would otherwise take the queue back, and lose it when its grace period ends.
  * - If a later term names another primary meanwhile, the restored records go back to the replica.
  *   The disk is written only after the last slice, so it always has the whole replica.
  * - A former primary confirms changes at once. Its copy skips the records that they have replaced.
@@ -84,7 +84,7 @@
  * **Failures.**
  * - A pod is silent: its partner asks for a term without it. A pod that hears no third pod waits
  *   longer (witnesses.ts), or one that reaches only the authority would take the queue from all.
- *   So does a stopping pod whose partner stays, and that partner needs no third pod.
+ *   A stopping pod also waits longer if its partner stays. That partner needs no witness.
  * - The authority is unavailable: the pair continues. If one of them fails too, the queue waits.
  *   The pods that notice it try to reach the authority every second (`waitsForTerm`).
  * - Primary and backup have both ended: the authority names the pod with the newest old replica.
