@@ -1,7 +1,7 @@
 /**
  * The types and reasons of conditions. People and programs depend on them (alerts, `kubectl wait
- * --for=condition=Ready`), so they are part of the API. Add new ones only here: docs/resources.md
- * is generated from these lists.
+ * --for=condition=Ready`), so they are part of the API. Add new ones only here:
+ * docs/reference/resources.md is generated from these lists.
  *
  * Source: Kubernetes API conventions, "Typical status properties".
  */
@@ -44,7 +44,7 @@ export const conditionReasons = {
   NodeLost:
     "All replicas of a replicated queue are on nodes that have stopped responding. The queue waits for them, and adds fail with `QUEUE_AWAY`. The message has the command that ends the wait, and says what that loses. See docs/runbooks/queue-node-lost.md.",
   PeerPortBlocked:
-    "For 15 s, sidecars have been unable to connect to a pod that has the queue, although the operator hears both sides. A NetworkPolicy, a service mesh or a firewall blocks the port that the message names. See docs/install.md#service-meshes.",
+    "For 15 s, sidecars have been unable to connect to a pod that has the queue, although the operator hears both sides. A NetworkPolicy, a service mesh or a firewall blocks the port that the message names. See docs/operations/install.md#service-meshes.",
   ReliefPodsStuck:
     "Relief pods are still terminating a minute after their grace period, usually because their node is dead. The operator does not replace them, because they have claims or another pod with the same sessions is missing too. Switch their nodes off, then run the command in the message.",
   TooFewMachines:
@@ -86,7 +86,7 @@ export const conditionReasons = {
   ReportsStale:
     "Selected sidecars have stopped reporting. Look at the pods, and whether they can reach the operator.",
   AuthorityReplaced:
-    "The operator has a new certificate authority. The pods that the message names do not trust it yet, so their sidecars cannot connect. The message says what is lost with them, and has the commands. docs/upgrade.md has more.",
+    "The operator has a new certificate authority. The pods that the message names do not trust it yet, so their sidecars cannot connect. The message says what is lost with them, and has the commands. docs/operations/upgrade.md has more.",
   NoProviders:
     "No provider is connected. Start pods that do this work: a Capability with the same contract must select them.",
   ApplicationNotAccepting:
@@ -110,7 +110,7 @@ export const conditionReasons = {
     "The operator may not read or scale the target. Give it the verbs get and patch on the target's subresource `scale`. It never scales anything in kube-system or in its own namespace.",
   MulticastHeard: "Every sidecar that measured it hears every other sidecar it knows.",
   MulticastSameNode:
-    "Sidecars hear only those on the same node. This is normal in most pod networks. They learn about the others from the operator. To use multicast between nodes, see docs/install.md#multicast.",
+    "Sidecars hear only those on the same node. This is normal in most pod networks. They learn about the others from the operator. To use multicast between nodes, see docs/operations/install.md#multicast.",
   MulticastPartial:
     "Sidecars hear some of the sidecars they know. They learn about the others from the operator. If it stays like this, look at the network.",
   MulticastSilent:

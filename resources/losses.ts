@@ -89,7 +89,7 @@ export function formatItemLoss(demand: string, loss: Omit<ItemLoss, "start">): s
       "they outlive a crash.",
     PodEnded:
       `The Demand ${demand} ${lost} ${what}: the pod ${pod} ended at ${time}, and its queue ` +
-      "with it. Add the items again. docs/queues.md says how to keep them.",
+      "with it. Add the items again. docs/jobs/queues.md says how to keep them.",
     PodUnreachable:
       `The Demand ${demand} may have lost ${what}: the pod ${pod} is not ready, and has not ` +
       `responded since ${time}. The items are lost unless it comes back with its queue.`,

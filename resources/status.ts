@@ -58,7 +58,7 @@ const condition = z
       .min(1)
       .max(64)
       .regex(/^[A-Z][A-Za-z]*$/)
-      .meta({ description: "The reason, one word. docs/resources.md lists them all." }),
+      .meta({ description: "The reason, one word. docs/reference/resources.md lists them all." }),
     message: z.string().max(32_768).meta({ description: "The reason in a sentence." }),
   })
   .meta({ description: "One condition of the resource." });

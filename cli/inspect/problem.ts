@@ -1,8 +1,8 @@
 /** The problems that `spillway status` reports: a message for people and a code for scripts. */
 
 /**
- * All problem codes. Scripts match on them, docs/errors.md lists them, and each has a row in
- * docs/what-can-break.md.
+ * All problem codes. Scripts match on them, docs/reference/errors.md lists them, and each has a row
+ * in docs/operations/what-can-break.md.
  */
 export const problemCodes = [
   /** No provider is connected to any queue of a Demand. */

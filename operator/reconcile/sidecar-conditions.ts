@@ -66,7 +66,7 @@ export function authorityReplaced(
   const message =
     "The certificate authority was replaced, but these sidecars still trust the old one: " +
     `${formatPodNames(withOldCa)}. ${atStake === undefined ? "" : `${atStake} `}` +
-    `Replace the pods: ${commands.slice(0, maxCommands).join("; ")}${more} (docs/upgrade.md).`;
+    `Replace the pods: ${commands.slice(0, maxCommands).join("; ")}${more} (docs/operations/upgrade.md).`;
   return { reason: "AuthorityReplaced", message };
 }
 

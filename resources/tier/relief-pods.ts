@@ -16,7 +16,7 @@ import {
   type StringFormat,
 } from "../schema/string-format.ts";
 
-/** The default CPU request of a relief pod. See docs/sizing.md. */
+/** The default CPU request of a relief pod. See docs/operations/sizing.md. */
 export const reliefCpuRequest = "150m";
 
 /** Priority classes with this prefix are for the cluster's own pods, and preempt all others. */

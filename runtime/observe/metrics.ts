@@ -1,7 +1,8 @@
 /**
- * Each module declares its metrics as data in a file `metrics.ts`, from which docs/metrics.md is
- * generated. They are registered where the process is wired up. Declaring has no side effect, and
- * there is no global registry. Source: https://github.com/siimon/prom-client (15).
+ * Each module declares its metrics as data in a file `metrics.ts`, from which
+ * docs/reference/metrics.md is generated. They are registered where the process is wired up.
+ * Declaring has no side effect, and there is no global registry. Source:
+ * https://github.com/siimon/prom-client (15).
  */
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import {

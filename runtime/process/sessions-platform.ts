@@ -4,5 +4,5 @@
  */
 export function whyNoSessions(): string | undefined {
   if (process.platform === "linux") return undefined;
-  return `a SessionTier needs Linux, as every session table does, and this is ${process.platform}: use the dev container in docs/outside-linux.md of the package spillway-cli`;
+  return `a SessionTier needs Linux, as every session table does, and this is ${process.platform}: use the dev container in docs/clients/outside-linux.md of the package spillway-cli`;
 }

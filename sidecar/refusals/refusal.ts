@@ -10,7 +10,10 @@ export function refusal(
   return { ok: false, refusal: { code, detail } };
 }
 
-/** Every problem code that an application can get, with its HTTP status. See docs/errors.md. */
+/**
+ * Every problem code that an application can get, with its HTTP status. See
+ * docs/reference/errors.md.
+ */
 export const problemStatus = {
   INVALID_ARGUMENT: 400,
   UNAUTHENTICATED: 401,

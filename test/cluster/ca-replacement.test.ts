@@ -1,8 +1,8 @@
 /**
- * The authority is replaced at once, by the commands of `docs/upgrade.md`: two replicas, injection
- * by webhook, a sidecar of before. The test plays the kubelet and the Deployment: a pod that is
- * deleted is replaced at once, and the old one ends later. Then somebody writes another authority
- * into the Secret.
+ * The authority is replaced at once, by the commands of `docs/operations/upgrade.md`: two replicas,
+ * injection by webhook, a sidecar of before. The test plays the kubelet and the Deployment: a pod
+ * that is deleted is replaced at once, and the old one ends later. Then somebody writes another
+ * authority into the Secret.
  */
 import { randomBytes, X509Certificate } from "node:crypto";
 import { spawnSync } from "node:child_process";
@@ -197,7 +197,7 @@ async function namedWithRemedy(pod: string): Promise<void> {
 
 /** The first commands of the page's part, each in words. */
 function pageCommands(): string[][] {
-  const page = readFileSync(join(repository, "docs/upgrade.md"), "utf8");
+  const page = readFileSync(join(repository, "docs/operations/upgrade.md"), "utf8");
   const block = page.split("replaced at once")[1]?.split("```sh\n")[1]?.split("```")[0];
   return (block ?? "")
     .trim()
@@ -300,7 +300,7 @@ test("a CA written into the Secret is adopted by the operators and connected sid
     { ...waiting, timeoutMs: 70_000, what: "the written authority where it is trusted" },
   );
   await eventually(() => made?.process.log.slice(told).includes("received a certificate"), waiting);
-  // The webhook's certificate follows within a minute, as docs/upgrade.md says.
+  // The webhook's certificate follows within a minute, as docs/operations/upgrade.md says.
   await eventually(
     async () => {
       await addSidecar("made-later");

@@ -131,7 +131,7 @@ test("the install page's workloads spread, and check prints a budget if theirs i
   const apply = (items: readonly unknown[]) =>
     admin.kubectl(["apply", "-n", "own", "-f", "-"], { apiVersion: "v1", kind: "List", items });
   await cluster.addNamespace("own");
-  const [text = ""] = blocksUnder("docs/install.md", "Your own programs", "yaml");
+  const [text = ""] = blocksUnder("docs/operations/install.md", "Your own programs", "yaml");
   const demand = demandManifest((it) => (it.spec.selector = { matchLabels: { app: "producer" } }));
   await apply([
     ...parseAllDocuments(text.replaceAll("REGISTRY", "a.test")).map((it) => it.toJS()),
@@ -153,8 +153,9 @@ test("the install page's workloads spread, and check prints a budget if theirs i
 });
 
 test("a tier's pods get the labels and annotations that the chart allows, and others are reported", async () => {
-  const { pods } = parse(blocksUnder("docs/install.md", "Service meshes", "yaml")[1] ?? "").spec
-    .relief;
+  const { pods } = parse(
+    blocksUnder("docs/operations/install.md", "Service meshes", "yaml")[1] ?? "",
+  ).spec.relief;
   expect((await scheduledTier("meshed", { pods }))[0].metadata).toMatchObject(pods);
   const change = { spec: { relief: { pods: { labels: { app: "web" } } } } };
   const { name } = tierManifest().metadata;

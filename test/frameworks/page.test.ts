@@ -1,4 +1,4 @@
-/** docs/redis.md shows only what the applications in apps/ are tested with. */
+/** docs/sessions/redis.md shows only what the applications in apps/ are tested with. */
 import { expect, test } from "vitest";
 import { blocksOf } from "../tidy/page-rules.ts";
 import { readFiles } from "../tidy/tree.ts";

@@ -1,4 +1,4 @@
-/** The example of docs/apps.md runs as it stands there, but for its port. */
+/** The example of docs/reference/apps.md runs as it stands there, but for its port. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -9,7 +9,7 @@ import { temporaryFolder } from "../support/temporary-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 
 test("the example in the apps.yaml docs responds as documented", async () => {
-  const page = readFileSync(join(repository, "docs/apps.md"), "utf8");
+  const page = readFileSync(join(repository, "docs/reference/apps.md"), "utf8");
   const [port, folder] = [await reservePort(), temporaryFolder()];
   const textOf = (wanted: string): string =>
     blocksOf(page).find(({ language }) => language === wanted)?.text ?? "";

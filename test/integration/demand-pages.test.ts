@@ -7,12 +7,15 @@ import { check, schemas } from "../../resources/index.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 import { top } from "../tidy/tree.ts";
 
-test.for(["docs/queues.md", "docs/keys-and-limits.md"])("each Demand in %s is valid", (path) => {
-  const demands = blocksOf(readFileSync(join(top, path), "utf8")).filter(({ text }) =>
-    text.includes("kind: Demand"),
-  );
-  expect(demands).not.toEqual([]);
-  for (const { text } of demands) {
-    expect(check(schemas.Demand, parse(text))).toMatchObject({ ok: true });
-  }
-});
+test.for(["docs/jobs/queues.md", "docs/jobs/keys-and-limits.md"])(
+  "each Demand in %s is valid",
+  (path) => {
+    const demands = blocksOf(readFileSync(join(top, path), "utf8")).filter(({ text }) =>
+      text.includes("kind: Demand"),
+    );
+    expect(demands).not.toEqual([]);
+    for (const { text } of demands) {
+      expect(check(schemas.Demand, parse(text))).toMatchObject({ ok: true });
+    }
+  },
+);

@@ -1,4 +1,7 @@
-/** The programs of docs/steps.md and docs/kinds.md, in both languages, beside real sidecars. */
+/**
+ * The programs of docs/jobs/steps.md and docs/jobs/kinds.md, in both languages, beside real
+ * sidecars.
+ */
 import { execFile, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +15,7 @@ import { socketCall } from "../support/socket-client.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 import { top } from "../tidy/tree.ts";
 
-const pages = ["steps", "kinds"].map((it) => readFileSync(join(top, `docs/${it}.md`), "utf8"));
+const pages = ["steps", "kinds"].map((it) => readFileSync(join(top, `docs/jobs/${it}.md`), "utf8"));
 const blocks = pages.flatMap((page) =>
   blocksOf(page).map((it) => ({ ...it, name: nameOf(page, it) })),
 );

@@ -1,4 +1,6 @@
-/** docs/outside-linux.md: each process lacks /proc and /dev/shm, and pretends to be macOS. */
+/**
+ * docs/clients/outside-linux.md: each process lacks /proc and /dev/shm, and pretends to be macOS.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -20,7 +22,7 @@ import { temporaryFolder } from "../support/temporary-folder.ts";
 import { isAlive } from "../support/up-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 
-const pagePath = "docs/outside-linux.md";
+const pagePath = "docs/clients/outside-linux.md";
 
 /** It replaces /dev as a whole, because /dev/shm must not even exist. */
 const hide = `mount -t tmpfs none /dev && mknod -m 666 /dev/null c 1 3 &&

@@ -1,4 +1,4 @@
-/** The programs of docs/sessions.md run as they stand there, but for port and table. */
+/** The programs of docs/sessions/sessions.md run as they stand there, but for port and table. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -21,7 +21,7 @@ const cwd = usersFolder([
   "@fastify/cookie",
   "@fastify/session",
 ]);
-const page = readFileSync(join(repository, "docs/sessions.md"), "utf8");
+const page = readFileSync(join(repository, "docs/sessions/sessions.md"), "utf8");
 const programs = blocksOf(page).filter(({ language }) => language === "ts");
 
 test("each SessionTier in the sessions docs is valid", () => {

@@ -1,5 +1,5 @@
 /**
- * The workers of docs/workers.md run as they stand there, and its calls answer what it shows.
+ * The workers of docs/clients/http.md run as they stand there, and its calls answer what it shows.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { socketCall } from "../support/socket-client.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 
-const page = readFileSync(join(repository, "docs/workers.md"), "utf8");
+const page = readFileSync(join(repository, "docs/clients/http.md"), "utf8");
 const textsOf = (wanted: string): string[] =>
   blocksOf(page).flatMap(({ language, text }) => (language === wanted ? [text] : []));
 

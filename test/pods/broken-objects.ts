@@ -1,7 +1,7 @@
 /**
- * What is made for each situation of docs/what-can-break.md that a cluster can have beside others.
- * Each has messages of its own, so that none works for another; most share two pods: `asks` hosts
- * the queues, `works` has the workers.
+ * What is made for each situation of docs/operations/what-can-break.md that a cluster can have
+ * beside others. Each has messages of its own, so that none works for another; most share two pods:
+ * `asks` hosts the queues, `works` has the workers.
  */
 import { compileProto } from "../support/compile-proto.ts";
 import { podTemplate, type ProgramPod, programPod } from "./program-pods.ts";

@@ -2,7 +2,7 @@
 import type { ExamplePod } from "./example-pods.ts";
 import { kubectlAside } from "./pod-cluster.ts";
 
-/** Counters of the Demand that say that work failed. Source: docs/metrics.md. */
+/** Counters of the Demand that say that work failed. Source: docs/reference/metrics.md. */
 const counters = {
   failed: "spillway_demand_attempts_failed_total",
   lapsed: "spillway_demand_leases_lapsed_total",

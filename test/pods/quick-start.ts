@@ -1,4 +1,4 @@
-/** The commands of the quick start in docs/install.md, word by word. */
+/** The commands of the quick start in docs/operations/install.md, word by word. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { top } from "../tidy/tree.ts";
@@ -13,10 +13,10 @@ export const forwardCommand = "kubectl port-forward -n thumbnails service/web 80
 
 /** @returns the lines, in order. @throws {Error} when the page has no such part. */
 export function quickStartCommands(): string[] {
-  const text = readFileSync(join(top, "docs/install.md"), "utf8");
+  const text = readFileSync(join(top, "docs/operations/install.md"), "utf8");
   const block = text.split(head)[1]?.split("```sh\n")[1]?.split("```")[0];
   if (block === undefined)
-    throw new Error(`docs/install.md has no part that begins with "${head}"`);
+    throw new Error(`docs/operations/install.md has no part that begins with "${head}"`);
   return block.trim().split("\n");
 }
 

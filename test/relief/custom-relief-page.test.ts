@@ -1,4 +1,4 @@
-/** The programs of docs/custom-relief.md run as they stand there. */
+/** The programs of docs/sessions/custom-relief.md run as they stand there. */
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { StandaloneNodes } from "../support/standalone-nodes.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 
-const blocks = blocksOf(readFileSync(join(repository, "docs/custom-relief.md"), "utf8"));
+const blocks = blocksOf(readFileSync(join(repository, "docs/sessions/custom-relief.md"), "utf8"));
 
 function run(cwd: string, ...args: string[]): string {
   return execFileSync(process.execPath, args, { cwd, encoding: "utf8" });

@@ -1,4 +1,7 @@
-/** Events from other pods, with real sidecars and the WebSocket program of docs/sessions.md. */
+/**
+ * Events from other pods, with real sidecars and the WebSocket program of
+ * docs/sessions/sessions.md.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -29,7 +32,7 @@ function managerAt(front: string, name = "web"): SessionCacheManager {
 
 /** Runs the page's program at `web-0`. @returns a function that connects a user to it. */
 async function startProgram() {
-  const page = readFileSync(join(repository, "docs/sessions.md"), "utf8");
+  const page = readFileSync(join(repository, "docs/sessions/sessions.md"), "utf8");
   const text = blocksOf(page).find((block) => block.text.includes('from "ws"'))?.text ?? "";
   const port = await reservePort();
   const program = text.replace("3000", String(port)).replace('tier: "sessions"', 'tier: "web"');

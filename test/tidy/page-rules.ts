@@ -239,7 +239,7 @@ export function tableFindings(page: SourceFile): Finding[] {
   });
 }
 
-/** One row of docs/limits.md: where the value stands in the source. */
+/** One row of docs/reference/limits.md: where the value stands in the source. */
 export interface LimitRow {
   readonly line: number;
   readonly file: string;
@@ -247,7 +247,7 @@ export interface LimitRow {
   readonly name: string;
 }
 
-/** @returns the rows of docs/limits.md, whose last column is `name` in `file`. */
+/** @returns the rows of docs/reference/limits.md, whose last column is `name` in `file`. */
 export function limitRows(text: string): LimitRow[] {
   return [...text.matchAll(/^\|.*\| `([^`]+)` in `([^`]+)` \|$/gm)].map((match) => ({
     line: lineAt(text, match.index),
@@ -256,7 +256,7 @@ export function limitRows(text: string): LimitRow[] {
   }));
 }
 
-/** The name that a row of docs/limits.md gives stands in the file that it gives. */
+/** The name that a row of docs/reference/limits.md gives stands in the file that it gives. */
 export function limitFindings(page: SourceFile, textOf: Known["textOf"]): Finding[] {
   return limitRows(page.text).flatMap(({ line, file, name }) => {
     if (textOf(file)?.includes(name) === true) return [];

@@ -118,7 +118,7 @@ describe("documentation pages", () => {
   });
 
   test("name the place in the source that defines each limit", () => {
-    const page = { path: "docs/limits.md", text: read("docs/limits.md") ?? "" };
+    const page = { path: "docs/reference/limits.md", text: read("docs/reference/limits.md") ?? "" };
     expect(limitRows(page.text).length).toBeGreaterThan(20);
     expect(asLines(limitFindings(page, read))).toEqual([]);
   });
@@ -133,7 +133,11 @@ describe("documentation pages", () => {
 
 describe("the checks of documentation pages", () => {
   const known: Known = {
-    paths: new Set(["README.md", "docs/limits.md", "sidecar/peers/transport/frames/frame.ts"]),
+    paths: new Set([
+      "README.md",
+      "docs/reference/limits.md",
+      "sidecar/peers/transport/frames/frame.ts",
+    ]),
     scripts: new Set(["bench", "test"]),
     programs: new Set(["vitest"]),
     subcommands: new Set(["up"]),
@@ -143,10 +147,10 @@ describe("the checks of documentation pages", () => {
   const page = (text: string, path = "README.md"): SourceFile => ({ path, text });
 
   test("detect a broken link", () => {
-    expect(linkFindings(page("[a](docs/limits.md#the-one-heading)"), known)).toEqual([]);
-    expect(linkFindings(page("[a](../README.md)", "docs/limits.md"), known)).toEqual([]);
+    expect(linkFindings(page("[a](docs/reference/limits.md#the-one-heading)"), known)).toEqual([]);
+    expect(linkFindings(page("[a](../README.md)", "docs/reference/limits.md"), known)).toEqual([]);
     expect(linkFindings(page("[a](docs/gone.md)"), known)).toHaveLength(1);
-    expect(linkFindings(page("[a](docs/limits.md#gone)"), known)).toHaveLength(1);
+    expect(linkFindings(page("[a](docs/reference/limits.md#gone)"), known)).toHaveLength(1);
     expect(linkFindings(page("![a](docs/images/gone.png)"), known)).toHaveLength(1);
     expect(linkFindings(page("`[a-z](gone)*`"), known)).toEqual([]);
   });
@@ -218,7 +222,10 @@ describe("the checks of documentation pages", () => {
   });
 
   test("detect a limit whose constant does not exist", () => {
-    const limits = page("| a | 1 | none | `theHeading` in `docs/limits.md` |", "docs/limits.md");
+    const limits = page(
+      "| a | 1 | none | `theHeading` in `docs/reference/limits.md` |",
+      "docs/reference/limits.md",
+    );
     expect(limitFindings(limits, known.textOf)).toHaveLength(1);
     expect(limitFindings(limits, () => "const theHeading = 1;")).toEqual([]);
   });

@@ -1,4 +1,7 @@
-/** docs/what-can-break.md has a row for everything that can be told, and each row is made. */
+/**
+ * docs/operations/what-can-break.md has a row for everything that can be told, and each row is
+ * made.
+ */
 import { readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -22,7 +25,7 @@ const harmless: ReadonlySet<ConditionReason> = new Set([
   ] as const),
   // Fronts use the other relays, or connect to the relief pods.
   "RelaysMissing",
-  // It reports what has happened, and sessions work. docs/backup.md says what to do.
+  // It reports what has happened, and sessions work. docs/sessions/backup.md says what to do.
   "WritesLost",
   // The primary replaces such a backup, or goes on alone.
   "BackupNotConfirming",
@@ -71,7 +74,7 @@ function unclaimed({ says, reproducedBy }: Situation): string[] {
     .map(String);
 }
 
-describe("docs/what-can-break.md", () => {
+describe("docs/operations/what-can-break.md", () => {
   test("has a row for every failure reason of a condition, status problem and alert", () => {
     expect(without(situations, tellable), "add a row to test/support/situations").toEqual([]);
   });

@@ -55,8 +55,8 @@ export function chartPage(made: string): string {
 # The chart spillway
 
 It installs the operator of Spillway and everything that the operator needs. It needs Kubernetes 1.30 or later. From 1.36 on,
-sidecars are added without a webhook. [Install](../../docs/install.md) has every step. See also [upgrade](../../docs/upgrade.md) and
-[uninstall](../../docs/install.md#uninstall).
+sidecars are added without a webhook. [Install](../../docs/operations/install.md) has every step. See also [upgrade](../../docs/operations/upgrade.md) and
+[uninstall](../../docs/operations/install.md#uninstall).
 
 \`\`\`sh
 helm install spillway helm/spillway -n spillway-system --create-namespace

@@ -1,4 +1,4 @@
-/** docs/http-api.md, made from the OpenAPI document that the sidecar serves. */
+/** docs/reference/http-api.md, made from the OpenAPI document that the sidecar serves. */
 import { create, toBinary } from "@bufbuild/protobuf";
 import {
   FileDescriptorSetSchema,
@@ -315,7 +315,7 @@ ${["| call | what |", "|---|---|", ...rows].join("\n")}
 `;
 }
 
-/** @returns docs/http-api.md. */
+/** @returns docs/reference/http-api.md. */
 export async function httpApiPage(made: string): Promise<string> {
   const paths = await openApiPaths();
   const operations = Object.entries(paths).flatMap(([path, methods]) =>
@@ -332,8 +332,8 @@ export async function httpApiPage(made: string): Promise<string> {
 # The sidecar's HTTP API
 
 Programs in any language can use this API. It is HTTP/1.1 on the unix socket whose path is in \`SPILLWAY_SOCKET\`.
-[workers.md](workers.md) has complete examples. \`GET /v1/openapi.json\` has the same as this page, as OpenAPI 3.1.
-The same socket serves [gRPC](grpc.md), which is faster.
+[http.md](../clients/http.md) has complete examples. \`GET /v1/openapi.json\` has the same as this page, as OpenAPI 3.1.
+The same socket serves [gRPC](../clients/grpc.md), which is faster.
 
 - Requests and responses of a protobuf contract are JSON, or binary protobuf. Numbers with 64 bits are strings in responses. You may send them
   as numbers or strings.

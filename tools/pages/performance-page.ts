@@ -1,6 +1,6 @@
 /**
- * docs/performance.md and its picture, made from saved reports: `npm run bench -- NAME --json
- * docs/figures/NAME.json`, then `npm run docs`. Nobody writes a figure by hand.
+ * docs/background/performance.md and its picture, made from saved reports: `npm run bench -- NAME
+ * --json docs/figures/NAME.json`, then `npm run docs`. Nobody writes a figure by hand.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -73,7 +73,7 @@ ${table(["case", "system", "median", "unit"], rows)}
 
 /**
  * @param made its first line.
- * @returns docs/performance.md: a section for each benchmark with a report.
+ * @returns docs/background/performance.md: a section for each benchmark with a report.
  */
 export function performancePage(made: string, reportOf: FindReport = savedReport): string {
   const sections = Object.entries(questions).flatMap(([name, question]) => {
@@ -90,9 +90,9 @@ Each benchmark describes its method in its folder in \`test/bench\`.
 In [Queue](#queue), [Work](#work) and [Sessions](#sessions), the rows **SDK**, **Python** and **HTTP** are what a program in a pod gets: it calls a real sidecar
 through its socket. The rows **embedded** are the engine alone, called inside its own process. A program with a sidecar does not reach
 them. **CPU** is the time of all processes of a system together: programs, and sidecars or servers.
-[The profiles](decisions/performance.md) say where that time goes.
+[The profiles](../decisions/performance.md) say where that time goes.
 
-![Each goal, as a share of its target](images/performance.svg)
+![Each goal, as a share of its target](../images/performance.svg)
 
 ${sections.join("\n")}`;
 }

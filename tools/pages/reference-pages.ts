@@ -97,7 +97,7 @@ const linkAnswers: Readonly<Record<TargetRefusal, string>> = {
     "A field has different types in the two contracts. The reason names it. The provider tries again after 30 s.",
 };
 
-/** @returns docs/errors.md: every code that a program or a peer can be answered with. */
+/** @returns docs/reference/errors.md: every code that a program or a peer can be answered with. */
 export function errorsPage(): string {
   const problems = Object.entries(problemDescriptions).map(([code, { meaning, remedy }]) => {
     const status = problemStatus[code as keyof typeof problemStatus];
@@ -136,7 +136,7 @@ ${wordTable("sidecar/work/service/reason-code.ts", "reasonCodes")}
 ## Problems of a folder or a namespace
 
 \`spillway status --json\` has these codes in \`problemCodes\`, and the sentences in \`problems\`, in the same order.
-[what-can-break.md](what-can-break.md) says what to do.
+[what-can-break.md](../operations/what-can-break.md) says what to do.
 
 ${wordTable("cli/inspect/problem.ts", "problemCodes")}
 
@@ -168,7 +168,7 @@ ${table(
   ],
 )}
 
-The clients end a job with [steps or batches](steps.md) with these codes. Its producer gets them in a \`WorkerError\`:
+The clients end a job with [steps or batches](../jobs/steps.md) with these codes. Its producer gets them in a \`WorkerError\`:
 
 ${table(
   ["code", "meaning"],
@@ -186,7 +186,7 @@ ${table(
   ],
 )}
 
-The [Python client](python.md#errors) raises \`SpillwayError\`. It also has these codes:
+The [Python client](../clients/python.md#errors) raises \`SpillwayError\`. It also has these codes:
 
 ${table(
   ["code", "meaning"],
@@ -244,7 +244,7 @@ function controlRefusals(): string[][] {
   return rows;
 }
 
-/** @returns docs/metrics.md: every metric that a module declares. */
+/** @returns docs/reference/metrics.md: every metric that a module declares. */
 export async function metricsPage(): Promise<string> {
   const sets = await declaredSets();
   const sections = [...Map.groupBy(sets, ({ module }) => module)].map(([module, ofModule]) => {
@@ -274,18 +274,18 @@ ${sections.join("\n")}`;
 export async function referencePages(): Promise<Record<string, string>> {
   return {
     "README.md": pageWithFigures("README.md"),
-    "docs/apps.md": appsPage(made),
-    "docs/compare.md": pageWithFigures("docs/compare.md"),
-    "docs/errors.md": errorsPage(),
-    "docs/http-api.md": await httpApiPage(made),
+    "docs/reference/apps.md": appsPage(made),
+    "docs/start/compare.md": pageWithFigures("docs/start/compare.md"),
+    "docs/reference/errors.md": errorsPage(),
+    "docs/reference/http-api.md": await httpApiPage(made),
     "docs/images/performance.svg": performancePicture(),
     "docs/images/terminal.svg": terminalPicture(),
-    "docs/metrics.md": await metricsPage(),
-    "docs/performance.md": performancePage(made),
-    "docs/refused-manifests.md": refusedManifestsPage(made),
-    "docs/resources.md": resourcesPage(made),
-    "docs/sizing.md": pageWithFigures("docs/sizing.md"),
-    "docs/what-can-break.md": whatCanBreakPage(made),
+    "docs/reference/metrics.md": await metricsPage(),
+    "docs/background/performance.md": performancePage(made),
+    "docs/reference/refused-manifests.md": refusedManifestsPage(made),
+    "docs/reference/resources.md": resourcesPage(made),
+    "docs/operations/sizing.md": pageWithFigures("docs/operations/sizing.md"),
+    "docs/operations/what-can-break.md": whatCanBreakPage(made),
     // What users rely on: a review shows each change of it.
     "test/golden/commands.txt": commandHelp(top),
     "test/golden/package-types.txt": publicTypes(top),

@@ -1,4 +1,4 @@
-/** docs/resources.md and docs/refused-manifests.md, made from resources. */
+/** docs/reference/resources.md and docs/reference/refused-manifests.md, made from resources. */
 import {
   conditionReasons,
   conditionTypes,
@@ -160,7 +160,7 @@ Fields for \`--field-selector\`: ${fields.join(", ")}.
 `;
 }
 
-/** @returns docs/resources.md: every field, condition and reason. */
+/** @returns docs/reference/resources.md: every field, condition and reason. */
 export function resourcesPage(made: string): string {
   const words = (list: Readonly<Record<string, string>>): string[][] =>
     Object.entries(list).map(([word, sentence]) => [`\`${word}\``, sentence]);
@@ -187,13 +187,13 @@ ${table(["reason", "meaning and what to do"], words(conditionReasons))}
 
 ## The file of a node
 
-\`spillway run\` reads this file. [Without Kubernetes](without-kubernetes.md) has examples. Paths are relative to the file.
+\`spillway run\` reads this file. [Without Kubernetes](../operations/without-kubernetes.md) has examples. Paths are relative to the file.
 
 ${table(fieldHead, fieldRows(schemas.node.document, "", "").slice(1))}
 `;
 }
 
-/** @returns docs/refused-manifests.md: bad manifests with what is said of them. */
+/** @returns docs/reference/refused-manifests.md: bad manifests with what is said of them. */
 export function refusedManifestsPage(made: string): string {
   const rows = (list: readonly BadManifest[]): string[][] =>
     list.map(({ name, up, server }) => [name, `\`${up}\``, `\`${server}\``]);

@@ -28,7 +28,7 @@ function shortened(line: string): string {
 
 /** @returns the picture. */
 export function terminalPicture(): string {
-  const blocks = blocksOf(readFileSync(join(top, "docs/tutorial-typescript.md"), "utf8"));
+  const blocks = blocksOf(readFileSync(join(top, "docs/start/tutorial-typescript.md"), "utf8"));
   const lines = shown.flatMap((command) => {
     const at = blocks.findIndex(
       ({ language, text }, index) =>

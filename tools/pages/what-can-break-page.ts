@@ -1,4 +1,4 @@
-/** docs/what-can-break.md, from the table in `situations/`. */
+/** docs/operations/what-can-break.md, from the table in `situations/`. */
 import { runbookOf } from "../../test/support/alerting-rules.ts";
 import { table } from "./page-table.ts";
 import { type Said, situationGroups } from "../../test/support/situations/index.ts";
@@ -38,7 +38,7 @@ spillway check
 the pods and the next step. On one machine, use \`spillway status FOLDER\`.
 
 If one item does not move, \`spillway explain -n NAMESPACE TICKET\` says why. You can ignore \`MulticastReachable=False\`: see
-[multicast](install.md#multicast). [faults.md](faults.md) says what happens to work while pods, nodes or the API server fail.
+[multicast](install.md#multicast). [faults.md](../background/faults.md) says what happens to work while pods, nodes or the API server fail.
 
 ${groups.join("\n")}`;
 }

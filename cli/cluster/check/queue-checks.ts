@@ -80,7 +80,7 @@ function databaseLines(
   capabilities: readonly OwnResource[],
 ): CheckLine[] {
   const line = (text: string): CheckLine[] => [
-    { status: "warning", subject: "queues", text: `${text} See docs/postgres.md.` },
+    { status: "warning", subject: "queues", text: `${text} See docs/jobs/postgres.md.` },
   ];
   const pod = pods.find(({ metadata }) => !metadata.annotations?.[annotations.postgresSecret]);
   if (pod !== undefined) {
@@ -104,7 +104,7 @@ function warning(found: readonly string[], when: string, remedy: string): CheckL
   const text =
     `these Demands lose their unfinished items when ${when}: ` +
     `${found.slice(0, maxListed).join(", ")}${more}. ${remedy}, unless the programs wait for ` +
-    "their results. See docs/queues.md.";
+    "their results. See docs/jobs/queues.md.";
   return [{ status: "warning", subject: "queues", text }];
 }
 

@@ -69,7 +69,8 @@ def test_a_middleware_without_its_decorator_is_refused() -> None:
 
 
 def django_worker_of_the_page() -> str:
-    blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs/python.md").read_text(), re.S)
+    page = (REPOSITORY / "docs/clients/python.md").read_text()
+    blocks = re.findall(r"```python\n(.*?)```", page, re.S)
     [shown] = [block for block in blocks if "django.setup()" in block]
     return str(shown)
 

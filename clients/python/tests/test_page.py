@@ -1,4 +1,4 @@
-"""The programs of docs/python.md run as they stand there, and print what the page shows."""
+"""The programs of docs/clients/python.md run as they stand there, and print what the page shows."""
 
 import re
 import subprocess
@@ -16,7 +16,7 @@ BLOCK = re.compile(r"(?:`([\w.]+)`:\n\n)?```(\w+)\n(.*?)```", re.DOTALL)
 # It starts the sidecars once for each example.
 @pytest.mark.timeout(180)
 def test_the_page_does_what_it_shows() -> None:
-    blocks = BLOCK.findall((REPOSITORY / "docs/python.md").read_text())
+    blocks = BLOCK.findall((REPOSITORY / "docs/clients/python.md").read_text())
     assert blocks[-1][1] == "text"
     with tempfile.TemporaryDirectory(prefix="sw-") as folder:
         Path(folder, ".venv").symlink_to(sys.prefix)

@@ -11,7 +11,7 @@ export interface Refusal extends SystemError {
 /** An item was refused, has ended without a result, or cannot be reached. Match on `code`. */
 export class ItemError extends Error {
   override readonly name: string = "ItemError";
-  /** For example `QUEUE_FULL`, `CANCELLED` or `QUEUE_AWAY`. docs/errors.md lists them. */
+  /** For example `QUEUE_FULL`, `CANCELLED` or `QUEUE_AWAY`. docs/reference/errors.md lists them. */
   readonly code: string;
   /**
    * The call that has failed has added an item, or may have, because the queue has not responded.

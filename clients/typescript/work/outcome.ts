@@ -18,7 +18,7 @@ export interface SystemError {
   /**
    * From the queue: `CANCELLED`, `DEADLINE_EXCEEDED`, `ATTEMPTS_EXHAUSTED`, `QUEUE_FULL`,
    * `QUEUE_LOST`, `UNKNOWN_DEMAND`, `IDEMPOTENCY_CONFLICT`, `PAYLOAD_TOO_LARGE`, `INVALID_PAYLOAD`,
-   * `DRAINING`, … (docs/errors.md). From the SDK: `DEMAND_CLOSED`, `SIDECAR_UNREACHABLE`,
+   * `DRAINING`, … (docs/reference/errors.md). From the SDK: `DEMAND_CLOSED`, `SIDECAR_UNREACHABLE`,
    * `CONTRACT_MISMATCH`, `INVALID_RESULT`, `NODE_FAILED`.
    */
   readonly code: string;

@@ -251,8 +251,8 @@ export class CertificateAuthority {
    *
    * Every sidecar trusts this CA, and without the Secret the next operator would create a different
    * one. An administrator who wants that deletes the Secret and then the operator pods
-   * (docs/upgrade.md). To leave time for this, the Secret is only recreated when it is missing
-   * twice in a row.
+   * (docs/operations/upgrade.md). To leave time for this, the Secret is only recreated when it is
+   * missing twice in a row.
    * @returns whether the Secret was recreated.
    * @throws The errors of `reload` and of the store.
    */

@@ -160,9 +160,9 @@ const applyOptions = { fieldManager: fieldManagers.relief, force: true } as cons
  * Applies the objects of relief pods, relay pods and dedicated pods when they differ.
  *
  * Pods that trust only a replaced CA cannot talk to their successors. A rollout would stop at its
- * first pod, and replacing all at once loses data, so that is left to a person (docs/upgrade.md).
- * Until then a StatefulSet gets the new template with `OnDelete`. A Deployment has no such
- * strategy, and is not changed.
+ * first pod, and replacing all at once loses data, so that is left to a person
+ * (docs/operations/upgrade.md). Until then a StatefulSet gets the new template with `OnDelete`. A
+ * Deployment has no such strategy, and is not changed.
  */
 export class Workloads {
   readonly #components: WorkloadsComponents;

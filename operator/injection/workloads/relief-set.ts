@@ -140,7 +140,8 @@ export function relayDeployment(tier: RelayedTier, settings: InjectionSettings):
 /**
  * The PodDisruptionBudget and the NetworkPolicy of the relay pods. The Deployment owns them, so
  * deleting it removes everything. Policies add up, so this one admits no more than the policy that
- * docs/security-model.md recommends: an open metrics port would weaken a namespace that denies all.
+ * docs/background/security-model.md recommends: an open metrics port would weaken a namespace that
+ * denies all.
  */
 export function relayPolicies(
   tier: RelayedTier,

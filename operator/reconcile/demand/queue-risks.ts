@@ -44,7 +44,7 @@ export function backupOnSameNode({ members, sharesNode }: Placement): ConditionV
   const message =
     `The primary and the backup are both on the node ${members[0]?.node ?? ""}. The backup moves ` +
     "as soon as a pod on another node can take it. If it stays like this, start one there, and " +
-    "give the pods a topology spread constraint (docs/install.md#your-own-programs).";
+    "give the pods a topology spread constraint (docs/operations/install.md#your-own-programs).";
   return { status: "False", reason: "BackupOnSameNode", message };
 }
 
@@ -79,8 +79,8 @@ export function peerPortBlocked(
     `Connections from ${formatPodNames(from.map(named))} to port ${String(port)} of ` +
     `${formatPodNames(to)} are reset or dropped, although the operator hears both sides. Allow ` +
     "that TCP port between pods with a sidecar in your NetworkPolicies " +
-    "(docs/security-model.md#network), and exclude it from a service mesh " +
-    "(docs/install.md#service-meshes).";
+    "(docs/background/security-model.md#network), and exclude it from a service mesh " +
+    "(docs/operations/install.md#service-meshes).";
   return { status: "False", reason: "PeerPortBlocked", message };
 }
 

@@ -117,7 +117,7 @@ export interface StreamEnd {
    * `refused`: it will not serve this stream until something is corrected.
    */
   readonly kind: "ok" | "unavailable" | "refused";
-  /** A code of docs/errors.md. */
+  /** A code of docs/reference/errors.md. */
   readonly code: string;
   readonly message: string;
 }

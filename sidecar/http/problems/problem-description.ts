@@ -1,5 +1,6 @@
 /**
- * The meaning and remedy of each problem code: titles for responses, and rows for docs/errors.md.
+ * The meaning and remedy of each problem code: titles for responses, and rows for
+ * docs/reference/errors.md.
  */
 import type { ProblemCode } from "../../refusals/refusal.ts";
 
@@ -108,7 +109,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
     meaning:
       "The item's queue has ended or its pod was deleted, and no pod or disk that remains has the item or its outcome. The work may have been done. A pod that was deleted while its node was unreachable may even still run.",
     remedy:
-      "Add the item again if you still need it. docs/queues.md says what each kind of queue survives.",
+      "Add the item again if you still need it. docs/jobs/queues.md says what each kind of queue survives.",
   },
   OUTCOME_DROPPED: {
     title: "Outcome dropped",

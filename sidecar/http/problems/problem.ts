@@ -10,7 +10,7 @@ export interface ProblemBody {
   readonly type: string;
   readonly title: string;
   readonly status: number;
-  /** One of the codes in docs/errors.md. */
+  /** One of the codes in docs/reference/errors.md. */
   readonly code: string;
   readonly detail: string;
   readonly fieldPath?: string;

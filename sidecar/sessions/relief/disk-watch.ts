@@ -17,7 +17,7 @@ import type { RecordFile } from "../store/record-file.ts";
 import type { Entry } from "../store/records/index.ts";
 import type { Pong } from "../wire/peer-codec.ts";
 
-/** docs/backup.md promises that a power cut loses no more than this. */
+/** docs/sessions/backup.md promises that a power cut loses no more than this. */
 const promisedAgeMs = 5_000;
 const slowForMs = 60_000;
 

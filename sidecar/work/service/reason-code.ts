@@ -1,4 +1,7 @@
-/** All codes with which `explain` says why an item is not moving. docs/errors.md lists them. */
+/**
+ * All codes with which `explain` says why an item is not moving. docs/reference/errors.md lists
+ * them.
+ */
 export const reasonCodes = [
   /** The item waits for its start time, or for the next attempt after a failed one. */
   "DELAYED",

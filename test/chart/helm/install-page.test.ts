@@ -1,4 +1,6 @@
-/** What docs/install.md tells people to run, run as it stands there: no cluster is asked. */
+/**
+ * What docs/operations/install.md tells people to run, run as it stands there: no cluster is asked.
+ */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { beforeAll, describe, expect, test } from "vitest";
@@ -9,7 +11,7 @@ import { top } from "../../tidy/tree.ts";
 import { idOf, objectsOf, tryHelm } from "./helm.ts";
 import { blocksUnder, commandsUnder } from "./page-commands.ts";
 
-const page = "docs/install.md";
+const page = "docs/operations/install.md";
 
 /** What a reader writes for REGISTRY. */
 const registry = "registry.example.com/team";

@@ -134,8 +134,8 @@ describe("an upgrade from an earlier chart", () => {
     expect(after).not.toHaveProperty("heapSize");
   });
 
-  test("by the command in docs/upgrade.md applies new defaults and keeps user values", async () => {
-    const command = commandsUnder("docs/upgrade.md", "The order").find((it) =>
+  test("by the command in docs/operations/upgrade.md applies new defaults and keeps user values", async () => {
+    const command = commandsUnder("docs/operations/upgrade.md", "The order").find((it) =>
       it.startsWith("helm upgrade "),
     );
     // No kubelet makes the operator ready, so nothing is waited for.
@@ -230,8 +230,8 @@ describe("an uninstall", () => {
     );
   });
 
-  test("leaves nothing after the commands in docs/install.md, which all succeed", async () => {
-    for (const command of commandsUnder("docs/install.md", "4. Remove the rest")) {
+  test("leaves nothing after the commands in docs/operations/install.md, which all succeed", async () => {
+    for (const command of commandsUnder("docs/operations/install.md", "4. Remove the rest")) {
       const [program, ...args] = command.split(" ");
       expect(program).toBe("kubectl");
       await cluster.admin.kubectl(args);

@@ -1,4 +1,7 @@
-/** Pods with a sidecar in namespaces with quotas and limit ranges: the table of docs/inject.md. */
+/**
+ * Pods with a sidecar in namespaces with quotas and limit ranges: the table of
+ * docs/operations/inject.md.
+ */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Cluster, startCluster } from "../../cluster/index.ts";
 import { eventually } from "../../support/eventually.ts";

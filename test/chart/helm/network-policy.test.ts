@@ -126,8 +126,10 @@ describe("application pods", () => {
   });
 });
 
-describe("the network policy in docs/security-model.md for pods with a sidecar", () => {
-  const page = parse(blocksUnder("docs/security-model.md", "Network", "yaml").join("---\n"));
+describe("the network policy in docs/background/security-model.md for pods with a sidecar", () => {
+  const page = parse(
+    blocksUnder("docs/background/security-model.md", "Network", "yaml").join("---\n"),
+  );
   const policy: Json = { ...page, metadata: { ...page.metadata, namespace: "shop" } };
   const group: End = { address: "239.255.77.77" };
   const dns: End = { namespace: "kube-system", labels: { "k8s-app": "kube-dns" } };

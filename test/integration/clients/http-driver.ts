@@ -1,4 +1,4 @@
-/** The contract suite's driver for plain HTTP, as docs/http-api.md describes it. */
+/** The contract suite's driver for plain HTTP, as docs/reference/http-api.md describes it. */
 import { createParser } from "eventsource-parser";
 import type { Json } from "../../support/manifests.ts";
 import { open, type SocketCall, socketCall } from "../../support/socket-client.ts";

@@ -1,4 +1,4 @@
-/** The files of docs/recipes.md, with the checks in recipes/. */
+/** The files of docs/jobs/recipes.md, with the checks in recipes/. */
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
@@ -11,7 +11,7 @@ import { top } from "../../tidy/tree.ts";
 const folder = usersFolder(["@types/node"]);
 
 beforeAll(() => {
-  writePageFiles(readFileSync(join(top, "docs/recipes.md"), "utf8"), folder);
+  writePageFiles(readFileSync(join(top, "docs/jobs/recipes.md"), "utf8"), folder);
   cpSync(join(import.meta.dirname, "recipes"), folder, { recursive: true });
 });
 

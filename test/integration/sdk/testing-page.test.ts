@@ -1,4 +1,4 @@
-/** The files and commands of docs/testing.md, with the packages as a user installs them. */
+/** The files and commands of docs/jobs/testing.md, with the packages as a user installs them. */
 import { readFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
@@ -9,7 +9,7 @@ import { skipUnless } from "../../support/skip-unless.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 
-const page = readFileSync(join(top, "docs/testing.md"), "utf8");
+const page = readFileSync(join(top, "docs/jobs/testing.md"), "utf8");
 const commands = blocksOf(page)
   .filter(({ language }) => language === "sh")
   .map(({ text }) => text);

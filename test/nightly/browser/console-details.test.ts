@@ -261,7 +261,9 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       const png = await page.screenshot({ fullPage: name !== "items" });
       const file = join(repository, `docs/images/console/${name}.png`);
       if (isSavingScreenshots) writeFileSync(file, png);
-      expect(readFileSync(join(repository, "docs/console.md"), "utf8")).toContain(`${name}.png`);
+      expect(readFileSync(join(repository, "docs/operations/console.md"), "utf8")).toContain(
+        `${name}.png`,
+      );
     }
   });
 });

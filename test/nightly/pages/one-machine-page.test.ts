@@ -1,4 +1,7 @@
-/** docs/one-machine.md, followed word by word under a real systemd, and restarted under load. */
+/**
+ * docs/operations/one-machine.md, followed word by word under a real systemd, and restarted under
+ * load.
+ */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
@@ -10,7 +13,7 @@ import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 
 const installed = usersFolder();
-const page = readFileSync(join(top, "docs/one-machine.md"), "utf8");
+const page = readFileSync(join(top, "docs/operations/one-machine.md"), "utf8");
 
 async function followPage(machine: SystemdMachine): Promise<void> {
   mkdirSync(machine.path("/srv/shop"));

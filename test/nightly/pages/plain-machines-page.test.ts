@@ -1,4 +1,7 @@
-/** docs/without-kubernetes.md, followed word by word on three hosts with the packed package. */
+/**
+ * docs/operations/without-kubernetes.md, followed word by word on three hosts with the packed
+ * package.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
@@ -14,7 +17,7 @@ import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 
 const installed = usersFolder();
-const page = readFileSync(join(top, "docs/without-kubernetes.md"), "utf8");
+const page = readFileSync(join(top, "docs/operations/without-kubernetes.md"), "utf8");
 const names = ["a", "b", "c", "your machine"];
 
 interface Started {

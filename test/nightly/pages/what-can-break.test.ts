@@ -1,6 +1,6 @@
 /**
- * What docs/what-can-break.md says of one machine: a folder in which all of it is broken at once,
- * with real sidecars, and what `spillway status` and `/readyz` say of it.
+ * What docs/operations/what-can-break.md says of one machine: a folder in which all of it is broken
+ * at once, with real sidecars, and what `spillway status` and `/readyz` say of it.
  */
 import {
   existsSync,

@@ -49,7 +49,7 @@ const reliefProgram = `
 const { SessionPressureRelief } = require("spillway/relief");
 new SessionPressureRelief(process.argv[2]).run();`;
 
-/** What a user of Prisma has beside the program of docs/postgres.md. */
+/** What a user of Prisma has beside the program of docs/jobs/postgres.md. */
 const prismaFiles = {
   "schema.prisma": `generator client {
   provider = "prisma-client"
@@ -109,22 +109,22 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     await runIn(user, "npx --no -- tsc --noEmit --strict --module nodenext all.mts");
   });
 
-  test.for(["docs/tutorial-typescript.md", "docs/tutorial-python.md", "docs/sdk.md"])(
-    "let the user follow %s",
-    { timeout },
-    async (path) => {
-      const user = terminal();
-      await runIn(user, installStep(path));
-      await followPage(path, user);
-    },
-  );
+  test.for([
+    "docs/start/tutorial-typescript.md",
+    "docs/start/tutorial-python.md",
+    "docs/clients/sdk.md",
+  ])("let the user follow %s", { timeout }, async (path) => {
+    const user = terminal();
+    await runIn(user, installStep(path));
+    await followPage(path, user);
+  });
 
-  test("let the user follow docs/postgres.md", { timeout }, async () => {
+  test("let the user follow docs/jobs/postgres.md", { timeout }, async () => {
     const server = await PostgresServer.start();
     onTestFinished(() => server.remove());
     const user = usersTerminal(home, { RELEASE: release, DATABASE_URL: server.uriOf() });
-    await runIn(user, installStep("docs/postgres.md"));
-    await followPage("docs/postgres.md", user, "In a cluster");
+    await runIn(user, installStep("docs/jobs/postgres.md"));
+    await followPage("docs/jobs/postgres.md", user, "In a cluster");
 
     for (const [name, text] of Object.entries({ ...prismaFiles, "settings.py": djangoSettings })) {
       writeFileSync(join(user.folder, name), text);
@@ -148,7 +148,7 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     expect(rows.map(({ name }) => name)).toEqual(["cle", "dan", "eve", "fay", "gus"]);
   });
 
-  test("let the user build the image of docs/install.md", { timeout }, async () => {
+  test("let the user build the image of docs/operations/install.md", { timeout }, async () => {
     const user = terminal();
     const [producer, worker] = blocksOf(readFileSync(join(top, "README.md"), "utf8")).filter(
       ({ language }) => language === "ts",
@@ -156,7 +156,11 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     writeFileSync(join(user.folder, "producer.ts"), producer?.text ?? "");
     writeFileSync(join(user.folder, "worker.ts"), worker?.text ?? "");
     // No base image can be pulled here, so the steps run in a folder.
-    const [dockerfile = ""] = blocksUnder("docs/install.md", "Your own programs", "dockerfile");
+    const [dockerfile = ""] = blocksUnder(
+      "docs/operations/install.md",
+      "Your own programs",
+      "dockerfile",
+    );
     const steps = [...dockerfile.matchAll(/^(COPY|RUN) (.*)$/gm)].map(([, verb, rest]) =>
       verb === "COPY" ? `(cd .. && cp ${rest}app)` : rest,
     );
@@ -166,7 +170,7 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
   });
 
   test.for(["24", "22"])(
-    "let the user follow docs/testing.md on Node %s",
+    "let the user follow docs/jobs/testing.md on Node %s",
     { timeout },
     async (major) => {
       const user = terminal();
@@ -174,7 +178,7 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
       await runIn(user, `npm pkg set type=module; ${installNode(major)}`);
       await runIn(user, `python3 -m venv .venv; pip install pytest $RELEASE/${releaseFiles.wheel}`);
       expect(await runIn(user, "node --version")).toMatch(`v${major}.`);
-      await followPage("docs/testing.md", user);
+      await followPage("docs/jobs/testing.md", user);
     },
   );
 
@@ -206,9 +210,9 @@ function installNode(version: string): string {
   return `npm install node-linux-${process.arch}@${version}`;
 }
 
-test("docs/sdk.md installs the generator that fits our protobuf", () => {
+test("docs/clients/sdk.md installs the generator that fits our protobuf", () => {
   const generator = "@bufbuild/protoc-gen-es";
-  expect(readFileSync(join(top, "docs/sdk.md"), "utf8")).toContain(
+  expect(readFileSync(join(top, "docs/clients/sdk.md"), "utf8")).toContain(
     `${generator}@${manifest.devDependencies[generator]}\n`,
   );
 });

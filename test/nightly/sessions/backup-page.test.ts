@@ -1,4 +1,4 @@
-/** docs/backup.md, followed word by word at three relief nodes. */
+/** docs/sessions/backup.md, followed word by word at three relief nodes. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { members, StandaloneNodes } from "../../support/standalone-nodes.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 
-const [backup, restore] = blocksOf(readFileSync(join(top, "docs/backup.md"), "utf8"));
+const [backup, restore] = blocksOf(readFileSync(join(top, "docs/sessions/backup.md"), "utf8"));
 
 test("a backup brings the sessions back after all folders were lost, which is reported", async () => {
   const nodes = await StandaloneNodes.create();

@@ -15,8 +15,10 @@ import { top } from "../../tidy/tree.ts";
 
 const cwd = usersFolder();
 
-test("the program in docs/ring.md prints the documented output and exits", async () => {
-  const [program, commands, printed] = blocksOf(readFileSync(join(top, "docs/ring.md"), "utf8"));
+test("the program in docs/sessions/ring.md prints the documented output and exits", async () => {
+  const [program, commands, printed] = blocksOf(
+    readFileSync(join(top, "docs/sessions/ring.md"), "utf8"),
+  );
   let text = program?.text ?? "";
   for (const port of ["7711", "7712", "7713"])
     text = text.replaceAll(port, String(await reservePort()));

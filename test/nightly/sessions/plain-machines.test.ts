@@ -311,9 +311,9 @@ test("a program that cannot use its relay reports the reason", async () => {
   );
 });
 
-test("the audit log in docs/custom-relief.md records each arrival and removal once", async () => {
+test("the audit log in docs/sessions/custom-relief.md records each arrival and removal once", async () => {
   const nodes = await StandaloneNodes.create();
-  const blocks = blocksOf(readFileSync(`${top}/docs/custom-relief.md`, "utf8"));
+  const blocks = blocksOf(readFileSync(`${top}/docs/sessions/custom-relief.md`, "utf8"));
   writeFileSync(
     nodes.path("audit.cjs"),
     blocks.find(({ language }) => language === "js")?.text ?? "",

@@ -10,9 +10,9 @@ import { runIn } from "../../support/page-reader.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 
-const page = readFileSync(join(top, "docs/frameworks.md"), "utf8");
+const page = readFileSync(join(top, "docs/clients/frameworks.md"), "utf8");
 
-/** @returns the files of docs/frameworks.md that have these names. */
+/** @returns the files of docs/clients/frameworks.md that have these names. */
 export function filesOfPage(...names: string[]): Record<string, string> {
   const lines = page.split("\n");
   const files = names.map((name) => {
@@ -23,7 +23,7 @@ export function filesOfPage(...names: string[]): Record<string, string> {
   return Object.fromEntries(files);
 }
 
-/** @returns the command of docs/frameworks.md that begins with these words. */
+/** @returns the command of docs/clients/frameworks.md that begins with these words. */
 export function commandOfPage(start: string): string {
   return blocksOf(page).find(({ text }) => text.startsWith(start))?.text ?? "false";
 }

@@ -1,7 +1,8 @@
 /**
- * docs/install.md's quick start, word by word: `helm install`, a label on a namespace, `kubectl
- * apply`, a port forward, an upload; and what kubectl and `spillway` say at each step. Then workers
- * are killed, somebody signs in, and the chart is uninstalled. The tests are one story, in order.
+ * docs/operations/install.md's quick start, word by word: `helm install`, a label on a namespace,
+ * `kubectl apply`, a port forward, an upload; and what kubectl and `spillway` say at each step.
+ * Then workers are killed, somebody signs in, and the chart is uninstalled. The tests are one
+ * story, in order.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import sharp from "sharp";

@@ -1,7 +1,7 @@
 /**
- * The CA is replaced by the commands of docs/upgrade.md, while programs write sessions and add
- * items. One namespace has its sessions and its dedicated queue in memory, and the other on disks.
- * The tests are one story.
+ * The CA is replaced by the commands of docs/operations/upgrade.md, while programs write sessions
+ * and add items. One namespace has its sessions and its dedicated queue in memory, and the other on
+ * disks. The tests are one story.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Condition, DemandStatus } from "../../../resources/index.ts";
@@ -20,7 +20,7 @@ import { SharedTier } from "../shared-tier.ts";
 const namespaces = ["shop", "shop-disks"] as const;
 const [inMemory, onDisks] = namespaces;
 const waiting = { timeoutMs: 240_000, intervalMs: 2_000 };
-const commands = commandsUnder("docs/upgrade.md", "The certificate authority");
+const commands = commandsUnder("docs/operations/upgrade.md", "The certificate authority");
 const checkAt = commands.indexOf("npx --no spillway check");
 const sessions = { from: 1_000, to: 1_050 };
 let queueIdOnDisks: number | undefined;

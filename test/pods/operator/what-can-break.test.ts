@@ -1,7 +1,8 @@
 /**
- * docs/what-can-break.md on real pods: what is broken there is broken here, most of it at once, and
- * each row is held against what kubectl, `spillway`, `/readyz` and the alerts say. The parts follow
- * each other: a role is taken away, then the operator, and the next one has another authority.
+ * docs/operations/what-can-break.md on real pods: what is broken there is broken here, most of it
+ * at once, and each row is held against what kubectl, `spillway`, `/readyz` and the alerts say. The
+ * parts follow each other: a role is taken away, then the operator, and the next one has another
+ * authority.
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";

@@ -1,4 +1,4 @@
-/** A queue in PostgreSQL on real pods, set up by the commands of docs/postgres.md. */
+/** A queue in PostgreSQL on real pods, set up by the commands of docs/jobs/postgres.md. */
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
@@ -15,7 +15,7 @@ import { runCommand } from "../quick-start.ts";
 
 vi.setConfig({ testTimeout: 600_000 });
 
-const [namespace, page, rows] = ["postgres", "docs/postgres.md", 100_000];
+const [namespace, page, rows] = ["postgres", "docs/jobs/postgres.md", 100_000];
 const waiting = { timeoutMs: 300_000, intervalMs: 1_000 };
 let server: PostgresServer;
 let sidecarsUri: string;

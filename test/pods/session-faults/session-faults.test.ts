@@ -1,6 +1,7 @@
 /**
  * Shared sessions while pods and nodes are lost, cut off, stopped or full. `CAMPAIGN=real` has the
- * sizes of docs/faults.md. Delays here are the lengths of faults, and the pace of a user.
+ * sizes of docs/background/faults.md. Delays here are the lengths of faults, and the pace of a
+ * user.
  *
  * The tests of the first group mostly wait, so they run side by side, each with a tier of its own.
  * One of them lets a node die. That node is drained first, and then gets only one relief pod.

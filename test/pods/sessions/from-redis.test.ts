@@ -1,5 +1,5 @@
 /**
- * A Django application with two pods and a Redis. The tests follow docs/redis.md, with the
+ * A Django application with two pods and a Redis. The tests follow docs/sessions/redis.md, with the
  * page's own manifest, settings and commands.
  */
 import {

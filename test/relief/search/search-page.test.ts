@@ -1,4 +1,6 @@
-/** The snippets of docs/search.md run as they stand there, one after the other, under `up`. */
+/**
+ * The snippets of docs/sessions/search.md run as they stand there, one after the other, under `up`.
+ */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,14 +17,14 @@ import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { factsOf } from "../../support/up-folder.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 
-const page = readFileSync(join(repository, "docs/search.md"), "utf8");
+const page = readFileSync(join(repository, "docs/sessions/search.md"), "utf8");
 const [manifest = "", python = "", sdk = "", curl = "", commands = ""] = blocksOf(page).map(
   ({ text }) => text,
 );
 const printed = [...page.matchAll(/^It prints `(.+?)`/gm)].map(([, text]) => text);
 const cwd = usersFolder([]);
 
-skipUnless(hasPython(), needsPython)("docs/search.md", () => {
+skipUnless(hasPython(), needsPython)("docs/sessions/search.md", () => {
   test("each snippet prints the documented output, and a changed index is used at once", async () => {
     const [folder, port] = [temporaryFolder(), await reservePort()];
     const web = { name: "web", labels: { app: "web" }, command: ["node", "program.mjs"], port };

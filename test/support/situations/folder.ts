@@ -48,7 +48,7 @@ export const folderSituations: readonly Situation[] = [
     name: "selectless",
     what: "The selector of a resource matches no program.",
     says: { status: ["SELECTS_NO_PROGRAM", "matches no program of apps.yaml"] },
-    next: "Compare its selector with the `labels` of [apps.yaml](apps.md).",
+    next: "Compare its selector with the `labels` of [apps.yaml](../reference/apps.md).",
     reproducedBy: "folder",
   },
   {
@@ -69,7 +69,7 @@ export const folderSituations: readonly Situation[] = [
     name: "stranded",
     what: "A replica with `durability: Disk` was removed. Its items wait on its disk, and their tickets get `QUEUE_AWAY`.",
     says: { status: ["QUEUE_STRANDED", "is stranded"] },
-    next: "Raise `replicas` again, and the items continue. In a cluster, `status` names the claim: see [queues.md](queues.md#on-a-disk).",
+    next: "Raise `replicas` again, and the items continue. In a cluster, `status` names the claim: see [queues.md](../jobs/queues.md#on-a-disk).",
     reproducedBy: "folder",
   },
   {

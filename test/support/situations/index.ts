@@ -8,7 +8,7 @@ import { workSituations } from "./work.ts";
 
 export type { ConditionText, Reproducer, Said, Situation } from "./situation.ts";
 
-/** The rows of docs/what-can-break.md, in its order. */
+/** The rows of docs/operations/what-can-break.md, in its order. */
 export const situationGroups: readonly SituationGroup[] = [
   { title: "Work does not move", situations: workSituations },
   { title: "Sessions", situations: sessionSituations },

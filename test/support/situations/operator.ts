@@ -132,7 +132,7 @@ const connections: readonly Situation[] = [
     name: "turned-away",
     what: "The operator refuses sidecars.",
     says: { alert: "SpillwaySidecarsRefused" },
-    next: "The alert has the code. [errors.md](errors.md) says what it means.",
+    next: "The alert has the code. [errors.md](../reference/errors.md) says what it means.",
     reproducedBy: "promtool",
   },
   {
@@ -153,7 +153,7 @@ const connections: readonly Situation[] = [
     name: "refusing",
     what: "Sidecars refuse each other's connections.",
     says: { alert: "SpillwayPeersRefused" },
-    next: "The alert has the code. [errors.md](errors.md) says what it means.",
+    next: "The alert has the code. [errors.md](../reference/errors.md) says what it means.",
     reproducedBy: "promtool",
   },
 ];

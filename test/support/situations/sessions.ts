@@ -62,7 +62,7 @@ export const sessionSituations: readonly Situation[] = [
       condition: "Degraded=True DiskUnhealthy",
       status: ["DISK_UNHEALTHY", "the file with its sessions was damaged"],
     },
-    next: "Give the pods [faster disks](sizing.md#disks-of-relief-pods). A [damaged store](backup.md#damaged-files) is copied again by itself, but check its disk.",
+    next: "Give the pods [faster disks](sizing.md#disks-of-relief-pods). A [damaged store](../sessions/backup.md#damaged-files) is copied again by itself, but check its disk.",
     reproducedBy: "folder",
   },
   {
@@ -72,7 +72,7 @@ export const sessionSituations: readonly Situation[] = [
       condition: "Degraded=True Overloaded",
       status: ["TIER_OVERLOADED", "the tier is overloaded"],
     },
-    next: "Give the relief pods [more CPU](sessions.md#when-the-tier-is-overloaded).",
+    next: "Give the relief pods [more CPU](../sessions/sessions.md#when-the-tier-is-overloaded).",
     reproducedBy: {
       file: "test/unit/operator/reconcile/tier/session-tier.test.ts",
       test: "is Degraded with Overloaded while a relief pod refuses calls that waited too long",

@@ -44,7 +44,7 @@ export type Reproducer =
   | "promtool"
   | { readonly file: string; readonly test: string };
 
-/** A row of docs/what-can-break.md. */
+/** A row of docs/operations/what-can-break.md. */
 export interface Situation {
   /** A unique name. Test objects get the same name, so that their reports can be told apart. */
   readonly name: string;

@@ -192,7 +192,7 @@ const attempts: readonly Situation[] = [
     name: "forgetful",
     what: "Unfinished items were lost: a sidecar crashed, a node was lost, or all producers ended while no worker stood by.",
     says: { status: ["ITEMS_LOST", "as last reported"], alert: "SpillwayItemsLost" },
-    next: "Add the items again. [queues.md](queues.md) says how to keep them next time.",
+    next: "Add the items again. [queues.md](../jobs/queues.md) says how to keep them next time.",
     reproducedBy: "folder",
   },
   {
@@ -265,7 +265,7 @@ const attempts: readonly Situation[] = [
       condition: "Degraded=True PeerPortBlocked",
       status: ["CONDITION", "are reset or dropped"],
     },
-    next: "Allow TCP port 17077 in [NetworkPolicies](security-model.md#network), and exclude it from a [service mesh](install.md#service-meshes).",
+    next: "Allow TCP port 17077 in [NetworkPolicies](../background/security-model.md#network), and exclude it from a [service mesh](install.md#service-meshes).",
     reproducedBy: "pods",
   },
   {

@@ -47,7 +47,7 @@ class Attempt:
     """One attempt at an item. `current_attempt()` returns it.
 
     `step`, `sleep`, `save` and `batch` let a long job go on where its last attempt has stopped
-    (docs/steps.md). An `async` function awaits `step_async` and so on instead. They may run
+    (docs/jobs/steps.md). An `async` function awaits `step_async` and so on instead. They may run
     concurrently, in threads or tasks, and raise `Interrupted` once the attempt is over. Their names
     have 1 to 64 printable ASCII characters, and each is used once in an attempt. All that an item
     saves has at most 64 KiB. A breach of these rules makes the item dead.

@@ -31,7 +31,7 @@ class SpillwayError(_CodedError):
     """An item was refused, or ended without a result.
 
     Attributes:
-        code: A code of docs/errors.md, such as `QUEUE_FULL` or `CANCELLED`. Compare this.
+        code: A code of docs/reference/errors.md, such as `QUEUE_FULL` or `CANCELLED`. Compare this.
         message: What has happened and what to do, for a person.
         retry_after_seconds: How long to wait before adding again, if the sidecar can say.
         may_be_added: After a failed add, False means that the queue does not have the item. If it

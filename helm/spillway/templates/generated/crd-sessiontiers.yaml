@@ -830,7 +830,7 @@ spec:
                         minLength: 1
                         maxLength: 64
                         pattern: ^[A-Z][A-Za-z]*$
-                        description: The reason, one word. docs/resources.md lists them all.
+                        description: The reason, one word. docs/reference/resources.md lists them all.
                       message:
                         type: string
                         maxLength: 32768

@@ -1,4 +1,4 @@
-// Runs beside the files of docs/recipes.md, with the real engine on a clock that it moves.
+// Runs beside the files of docs/jobs/recipes.md, with the real engine on a clock that it moves.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";

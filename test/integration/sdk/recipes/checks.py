@@ -1,4 +1,4 @@
-"""Runs beside the files of docs/recipes.md. The environment records keys, and does not apply them."""
+"""Runs beside the files of docs/jobs/recipes.md. The environment only records keys."""
 
 import json
 from datetime import timedelta

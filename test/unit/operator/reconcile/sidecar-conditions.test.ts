@@ -17,7 +17,7 @@ describe("pods that still trust a replaced CA", () => {
     const surveyed = survey([...pods, { pod: pod("merely-lost") }], at);
     const message =
       "The certificate authority was replaced, but these sidecars still trust the old one: pods a, b. " +
-      `Replace the pods: ${restart("web")} (docs/upgrade.md).`;
+      `Replace the pods: ${restart("web")} (docs/operations/upgrade.md).`;
     const told = { reason: "AuthorityReplaced", message };
     expect(notApplied(surveyed, {})).toEqual({ status: "False", ...told });
     expect(sidecarsMissing(surveyed)).toEqual({ status: "True", ...told });

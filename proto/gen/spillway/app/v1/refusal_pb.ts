@@ -19,7 +19,7 @@ export const file_spillway_app_v1_refusal: GenFile = /*@__PURE__*/
  */
 export type Refusal = Message<"spillway.app.v1.Refusal"> & {
   /**
-   * A code of docs/errors.md, such as `QUEUE_FULL`.
+   * A code of docs/reference/errors.md, such as `QUEUE_FULL`.
    *
    * @generated from field: string code = 1;
    */

@@ -16,7 +16,7 @@
 // most 10,000 commands into one.
 //
 // If the sidecar closes a stream, the status message says why, and the trailer `spillway-code` has
-// a code of docs/errors.md. `UNAVAILABLE` means that it restarts, shuts down or has no
+// a code of docs/reference/errors.md. `UNAVAILABLE` means that it restarts, shuts down or has no
 // configuration yet. `NOT_FOUND` and `FAILED_PRECONDITION` last until somebody corrects a manifest.
 // In these cases open a new stream, with backoff. `INVALID_ARGUMENT` and `RESOURCE_EXHAUSTED` mean
 // that the program broke a rule of this file.
@@ -976,7 +976,7 @@ export const ItemCountsSchema: GenMessage<ItemCounts> = /*@__PURE__*/
 
 /**
  * A batch is a group of items that another item, its parent, adds in pages and then waits for. The
- * Demand needs `Replicated` or `Postgres`. docs/steps.md describes what a parent does.
+ * Demand needs `Replicated` or `Postgres`. docs/jobs/steps.md describes what a parent does.
  *
  * @generated from message spillway.app.v1.BatchCall
  */

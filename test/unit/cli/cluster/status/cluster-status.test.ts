@@ -332,7 +332,7 @@ const problems: readonly [string, Partial<ObservedNamespace>, unknown[]][] = [
   [
     "more pods than are queried",
     { pods: [pod("a", { report: report() }), pod("b")] },
-    // docs/what-can-break.md quotes these words.
+    // docs/operations/what-can-break.md quotes these words.
     [withFacts("1 of 2", "sidecars were asked, so the numbers cover only those")],
   ],
   [
