@@ -1,18 +1,16 @@
-/** The programs of docs/sessions/sessions.md run as they stand there, but for port and table. */
+/** The programs of docs/sessions/ that need no sidecar run as shown, but for port and table. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { check, schemas } from "../../resources/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { usersFolder } from "../support/packed-package.ts";
 import { reservePort } from "../support/ports.ts";
-import { repository } from "../support/running-folder.ts";
 import { Browser } from "../support/session-apps.ts";
 import { shmTable } from "../support/shm-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
+import { readFiles } from "../tidy/tree.ts";
 
 const cwd = usersFolder([
   "express",
@@ -21,26 +19,23 @@ const cwd = usersFolder([
   "@fastify/cookie",
   "@fastify/session",
 ]);
-const page = readFileSync(join(repository, "docs/sessions/sessions.md"), "utf8");
-const programs = blocksOf(page).filter(({ language }) => language === "ts");
+const blocks = readFiles(/^docs\/sessions\//).flatMap(({ text }) => blocksOf(text));
+const programs = blocks.filter(({ text }) => text.includes("/dev/shm/shop"));
 
 test("each SessionTier in the sessions docs is valid", () => {
-  const manifests = blocksOf(page).filter(({ language }) => language === "yaml");
+  const manifests = blocks.filter(({ text }) => text.includes("kind: SessionTier"));
   expect(manifests).not.toEqual([]);
   for (const { text } of manifests) {
     expect(check(schemas.SessionTier, parse(text))).toMatchObject({ ok: true });
   }
 });
 
-test.each([
-  ["without a framework", "getLocal", "ann\nrevoked { tag: 'ann' }\nnobody\n"],
-  ["with a user's devices", "handle", "laptop, phone\n1\n"],
-])("the program %s prints the documented output", (_what, part, printed) => {
-  const text = programs.find((block) => block.text.includes(part))?.text ?? "";
+test("the program that reads without a promise prints the documented output", () => {
+  const text = programs.find((block) => block.text.includes("getLocal"))?.text ?? "";
   const program = text.replace("/dev/shm/shop", shmTable());
   const args = ["--input-type=module-typescript", "--eval", program];
   const output = execFileSync(process.execPath, args, { cwd, encoding: "utf8" });
-  expect(output).toBe(printed);
+  expect(output).toBe("ann nobody\n");
 });
 
 test.each(["express-session", "@fastify/session"])(

@@ -1,6 +1,6 @@
 /**
  * Events from other pods, with real sidecars and the WebSocket program of
- * docs/sessions/sessions.md.
+ * docs/sessions/sign-out.md.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -32,7 +32,7 @@ function managerAt(front: string, name = "web"): SessionCacheManager {
 
 /** Runs the page's program at `web-0`. @returns a function that connects a user to it. */
 async function startProgram() {
-  const page = readFileSync(join(repository, "docs/sessions/sessions.md"), "utf8");
+  const page = readFileSync(join(repository, "docs/sessions/sign-out.md"), "utf8");
   const text = blocksOf(page).find((block) => block.text.includes('from "ws"'))?.text ?? "";
   const port = await reservePort();
   const program = text.replace("3000", String(port)).replace('tier: "sessions"', 'tier: "web"');

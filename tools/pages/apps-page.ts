@@ -45,7 +45,7 @@ port, which \`up\` prints.
 ## What a replica is
 
 Each replica stands for a pod of a cluster. It has its own sidecar, with its own table of sessions. A
-session that one replica writes is unknown to the others, unless the SessionTier has [\`relief\`](../sessions/sessions.md#shared-by-several-pods).
+session that one replica writes is unknown to the others, unless the SessionTier has [\`relief\`](../sessions/sharing.md#share-the-sessions).
 The \`labels\` are those of the pod: selectors of [Demands, Capabilities and SessionTiers](resources.md) match them.
 
 ## What a program gets
@@ -57,7 +57,7 @@ The program runs in the folder of \`apps.yaml\`, with these variables and no oth
 | \`PATH\` | that of \`spillway up\`, with the folder of its Node in front |
 | \`HOME\` | that of \`spillway up\` |
 | \`SPILLWAY_SOCKET\` | path of the sidecar's socket, for [HTTP](http-api.md) and the SDK |
-| \`SPILLWAY_REDIS_URL\`, \`SPILLWAY_REDIS_SOCKET\` | address and socket of the replica's [Redis listener](../sessions/redis.md#settings); only if a SessionTier with \`redis\` selects it |
+| \`SPILLWAY_REDIS_URL\`, \`SPILLWAY_REDIS_SOCKET\` | address and socket of the replica's [Redis listener](redis.md#settings); only if a SessionTier with \`redis\` selects it |
 | \`PORT\` | where the program has to listen, at 127.0.0.1; only with \`port\` |
 | those of \`env\` | as they are written there |
 

@@ -1,7 +1,7 @@
 /**
  * The longest wait of a program after each kind of fault, beside the bound that
- * docs/sessions/sessions.md promises. test/torture/session-recovery-times.ts has the faults and the
- * load.
+ * docs/reference/sessions.md promises. test/torture/session-recovery-times.ts has the faults and
+ * the load.
  */
 import { measureWaits } from "../../torture/session-recovery-times.ts";
 import { ratio } from "../report.ts";

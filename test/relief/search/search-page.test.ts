@@ -18,10 +18,11 @@ import { factsOf } from "../../support/up-folder.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 
 const page = readFileSync(join(repository, "docs/sessions/search.md"), "utf8");
-const [manifest = "", python = "", sdk = "", curl = "", commands = ""] = blocksOf(page).map(
-  ({ text }) => text,
-);
-const printed = [...page.matchAll(/^It prints `(.+?)`/gm)].map(([, text]) => text);
+const textsOf = (language: string): string[] =>
+  blocksOf(page).flatMap((block) => (block.language === language ? [block.text] : []));
+const [manifest = ""] = textsOf("yaml");
+const [curl = "", commands = ""] = textsOf("sh");
+const printed = textsOf("text");
 const cwd = usersFolder([]);
 
 skipUnless(hasPython(), needsPython)("docs/sessions/search.md", () => {
@@ -39,11 +40,15 @@ skipUnless(hasPython(), needsPython)("docs/sessions/search.md", () => {
       const { stdout, stderr } = spawnSync(program, args, { cwd, env, encoding: "utf8" });
       return (stdout + stderr).trim();
     };
-    expect([
-      run(pythonPath(), "-c", python),
-      run(process.execPath, "--input-type=module-typescript", "--eval", sdk),
-      run("sh", "-c", curl).replace(/"[-\w]{32}"/, '"…"'),
-    ]).toEqual(printed);
+    const runPython = (text = ""): string => run(pythonPath(), "-c", text);
+    const runSdk = (text: string): string =>
+      run(process.execPath, "--input-type=module-typescript", "--eval", text);
+    // The first program stores three sessions, and the last one revokes them.
+    expect(textsOf("ts").map(runSdk)).toEqual(printed.slice(0, -1));
+    expect(textsOf("python").map(runPython)).toEqual(printed.slice(0, -1));
+
+    runPython(textsOf("python")[0]);
+    expect(run("sh", "-c", curl).replace(/"[-\w]{32}"/, '"…"')).toBe(printed.at(-1));
 
     const spillway = `spillway() { "${process.execPath}" "${repository}/dist/cli/main.js" "$@"; }`;
     const output = spawnSync("sh", ["-ec", `${spillway}\n${commands}`], {
@@ -62,6 +67,6 @@ skipUnless(hasPython(), needsPython)("docs/sessions/search.md", () => {
       stderr: expect.stringContaining("Unknown field"),
     });
     writeFileSync(join(folder, "tier.yaml"), tier.replace("name: country", "name: land"));
-    await eventually(() => ask("@land:{de}").stdout.includes("1 session matches"));
+    await eventually(() => ask("@land:{de}").stdout.includes("2 sessions match"));
   });
 });

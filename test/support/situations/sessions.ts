@@ -72,7 +72,7 @@ export const sessionSituations: readonly Situation[] = [
       condition: "Degraded=True Overloaded",
       status: ["TIER_OVERLOADED", "the tier is overloaded"],
     },
-    next: "Give the relief pods [more CPU](../sessions/sessions.md#when-the-tier-is-overloaded).",
+    next: "Give the relief pods [more CPU](../sessions/running.md#when-the-tier-is-overloaded).",
     reproducedBy: {
       file: "test/unit/operator/reconcile/tier/session-tier.test.ts",
       test: "is Degraded with Overloaded while a relief pod refuses calls that waited too long",

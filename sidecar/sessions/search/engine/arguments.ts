@@ -11,7 +11,7 @@ export type Parsed<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly problem: string };
 
-/** The limits of a search. docs/sessions/search.md lists them. */
+/** The limits of a search. docs/reference/search.md lists them. */
 export const searchLimits = {
   timeoutMs: 10_000,
   matches: 200_000,

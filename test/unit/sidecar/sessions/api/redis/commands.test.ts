@@ -4,7 +4,7 @@ import { commands } from "../../../../../../sidecar/sessions/api/redis/commands.
 
 test("the reference lists exactly the commands that the listener knows", () => {
   const page = readFileSync(
-    new URL("../../../../../../docs/sessions/redis.md", import.meta.url),
+    new URL("../../../../../../docs/reference/redis.md", import.meta.url),
     "utf8",
   );
   const [, table = ""] = /^\| for \| commands \|\n(.*?)\n\n/ms.exec(page) ?? [];
