@@ -148,7 +148,9 @@ describe("the checks of documentation pages", () => {
 
   test("detect a broken link", () => {
     expect(linkFindings(page("[a](docs/reference/limits.md#the-one-heading)"), known)).toEqual([]);
-    expect(linkFindings(page("[a](../README.md)", "docs/reference/limits.md"), known)).toEqual([]);
+    expect(linkFindings(page("[a](../../README.md)", "docs/reference/limits.md"), known)).toEqual(
+      [],
+    );
     expect(linkFindings(page("[a](docs/gone.md)"), known)).toHaveLength(1);
     expect(linkFindings(page("[a](docs/reference/limits.md#gone)"), known)).toHaveLength(1);
     expect(linkFindings(page("![a](docs/images/gone.png)"), known)).toHaveLength(1);
