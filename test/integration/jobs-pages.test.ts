@@ -1,13 +1,15 @@
-/**
- * The programs of docs/jobs/steps.md and docs/jobs/kinds.md, in both languages, beside real
- * sidecars.
- */
+/** The programs of the guides to jobs, in both languages, beside real sidecars. */
 import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { parseAllDocuments } from "yaml";
 import { startSidecars } from "../bench/sidecars.ts";
+import { eventually } from "../support/eventually.ts";
 import { nameOf } from "../support/page-reader.ts";
 import { hasPython, needsPython, pythonPath } from "../support/python.ts";
 import { skipUnless } from "../support/skip-unless.ts";
@@ -15,47 +17,75 @@ import { socketCall } from "../support/socket-client.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 import { top } from "../tidy/tree.ts";
 
-const pages = ["steps", "kinds"].map((it) => readFileSync(join(top, `docs/jobs/${it}.md`), "utf8"));
-const blocks = pages.flatMap((page) =>
-  blocksOf(page).map((it) => ({ ...it, name: nameOf(page, it) })),
-);
-const printed = blocks.filter(({ language }) => language === "text").map(({ text }) => text);
-const workers = ["trials", "imports", "albums", "photos"];
-const producers = ["upload", "admin"];
+const guides = "overview adding workers failures schedules keys-and-limits kinds steps".split(" ");
+const blocks = guides.flatMap((guide) => {
+  const page = readFileSync(join(top, `docs/jobs/${guide}.md`), "utf8");
+  return blocksOf(page).map((it) => ({ ...it, name: nameOf(page, it) ?? "" }));
+});
+const typescript = blocks.filter(({ language }) => language === "ts");
 
-const manifests = [...workers, "scans"].flatMap((name) =>
+/** An example is a block of TypeScript, one of Python, and what both print, if anything. */
+const examples = typescript.map((ts) => {
+  const [py, next] = blocks.slice(blocks.indexOf(ts) + 1);
+  const printed = next?.language === "text" ? next.text : "";
+  return { ts, py, printed, isWorker: ts.text.includes("new Capability") };
+});
+
+const shownManifests = blocks
+  .filter(({ language }) => language === "yaml")
+  .flatMap(({ text }) => parseAllDocuments(text).map((it) => it.toJS()));
+const queues = typescript.flatMap(({ text }) =>
+  [...text.matchAll(/new (?:Demand|Capability)\b[^"]*"(\w+)"/g)].map(([, name = ""]) => name),
+);
+
+/** The manifests that the guides show, and plain ones for the rest. All select one sidecar. */
+const manifests = [...new Set(queues)].flatMap((name) =>
   ["Demand", "Capability"].map((kind) => ({
     ...{ apiVersion: "spillway.dev/v1alpha1", kind, metadata: { name } },
     spec: {
       contract: { json: name },
-      selector: { matchLabels: { app: "app" } },
       ...(kind === "Capability" && { concurrency: 16 }),
+      ...shownManifests.find((it) => it.kind === kind && it.metadata.name === name)?.spec,
+      selector: { matchLabels: { app: "app" } },
     },
   })),
 );
 
-test("each program of the pages is run here", () => {
-  const names = blocks.filter(({ language }) => language !== "text").map(({ name }) => name);
-  const wanted = [...workers, ...producers].flatMap((it) => [`${it}.ts`, `${it}.py`]);
-  expect(names).toEqual(wanted);
+// Within the repository, a program can import the package by its name.
+mkdirSync(join(top, "tmp"), { recursive: true });
+const folder = mkdtempSync(join(top, "tmp/pages-"));
+beforeAll(() => {
+  for (const { name, text } of blocks) if (name !== "") writeFileSync(join(folder, name), text);
+});
+afterAll(() => rmSync(folder, { recursive: true }));
+
+test("each example is shown in both languages, under a name of its own", () => {
+  const names = blocks.map(({ name }) => name).filter((name) => /\.(ts|py)$/.test(name));
+  expect(names).toEqual(examples.flatMap(({ ts, py }) => [ts.name, py?.name]));
+  expect(new Set(names).size).toBe(names.length);
+});
+
+test("the examples in TypeScript have no type errors", async () => {
+  const flags = "--ignoreConfig --noEmit --strict --module nodenext --types node --skipLibCheck";
+  const args = [...flags.split(" "), "--allowImportingTsExtensions"];
+  const files = typescript.map(({ name }) => join(folder, name));
+  const tsc = join(top, "node_modules/@typescript/native/bin/tsc");
+  const checked = promisify(execFile)(process.execPath, [tsc, ...args, ...files], { cwd: top });
+  expect((await checked.catch((error) => error)).stdout).toBe("");
 });
 
 const languages = [
   { ending: "ts", isAvailable: true, program: () => process.execPath },
   { ending: "py", isAvailable: hasPython(), program: pythonPath },
-];
+] as const;
 
 for (const { ending, isAvailable, program } of languages) {
   skipUnless(isAvailable, needsPython)(`the programs *.${ending}`, () => {
     const stack = new AsyncDisposableStack();
-    const options = { cwd: "", env: { SPILLWAY_SOCKET: "" } };
+    const options = { cwd: folder, env: { SPILLWAY_SOCKET: "" } };
+    const programs = examples.map((it) => ({ ...it, name: it[ending]?.name ?? "" }));
 
     beforeAll(async () => {
-      // Within the repository, a program can import the package by its name.
-      mkdirSync(join(top, "tmp"), { recursive: true });
-      options.cwd = mkdtempSync(join(top, "tmp/pages-"));
-      stack.defer(() => rmSync(options.cwd, { recursive: true }));
-      for (const { name, text } of blocks) if (name) writeFileSync(join(options.cwd, name), text);
       const plan = { programs: ["app"], manifests };
       const sidecars = await startSidecars(
         (it, args) => spawn(it, args, { stdio: "ignore" }),
@@ -63,32 +93,52 @@ for (const { ending, isAvailable, program } of languages) {
       );
       stack.defer(() => sidecars.close());
       options.env.SPILLWAY_SOCKET = sidecars.socketPaths[0] ?? "";
-      for (const name of workers) {
-        const worker = spawn(program(), [`${name}.${ending}`], { ...options, stdio: "ignore" });
+      for (const { name } of programs.filter(({ isWorker }) => isWorker)) {
+        const worker = spawn(program(), [name], { ...options, stdio: "ignore" });
         stack.defer(() => void worker.kill("SIGKILL"));
       }
     });
     afterAll(() => stack.disposeAsync());
 
-    const run = async (name: string) =>
-      (await promisify(execFile)(program(), [`${name}.${ending}`], options)).stdout.trimEnd();
+    async function post(path: string, body: unknown, waitSeconds = 0) {
+      const { text } = await socketCall(options.env.SPILLWAY_SOCKET, {
+        method: "POST",
+        path: `/v1/demands/${path}`,
+        headers: { "content-type": "application/json", prefer: `wait=${waitSeconds}` },
+        body: JSON.stringify(body),
+      });
+      return JSON.parse(text);
+    }
 
     test.each([
+      ["reports", { pages: 3 }, "rendered 3 pages"],
+      ["invoices", { order: 7 }, "invoice-7.pdf"],
+      ["cleanups", { olderThanDays: 30 }, expect.stringMatching(/before \d{4}-\d\d-\d\d$/)],
       ["trials", { email: "ann@example.com", trialMs: 200 }, "charged ann@example.com"],
       ["imports", { rows: 3_000 }, "imported 3000 rows"],
       ["albums", { photos: 1_200 }, "1199 scanned, 1 failed"],
     ])("do a job of %s", async (demand, request, result) => {
-      const { text } = await socketCall(options.env.SPILLWAY_SOCKET, {
-        method: "POST",
-        path: `/v1/demands/${demand}/items`,
-        headers: { "content-type": "application/json", prefer: "wait=60" },
-        body: JSON.stringify(request),
-      });
-      expect(JSON.parse(text).outcome).toEqual({ run: 1, result });
+      expect((await post(`${demand}/items`, request, 60)).outcome).toEqual({ run: 1, result });
     });
 
-    test("print what the page shows", async () => {
-      expect([await run("upload"), await run("admin")]).toEqual(printed);
+    test("hold the key of a webhook that gets a 429", async () => {
+      const server = createServer((_, response) => response.writeHead(429).end());
+      await once(server.listen(0, "127.0.0.1"), "listening");
+      onTestFinished(() => void server.close());
+      const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+      await post("webhooks/items", { url });
+      const liftsOne = async () =>
+        (await post("webhooks/lift-holds", {})).lifted === 1 || undefined;
+      await eventually(liftsOne, { what: "the hold" });
     });
+
+    // They run in the order of the guides, because some look at the jobs of earlier ones.
+    test.for(programs.filter(({ isWorker }) => !isWorker))(
+      "print what the guide shows for $name",
+      async ({ name, printed }) => {
+        const { stdout } = await promisify(execFile)(program(), [name], options);
+        expect(stdout.trimEnd()).toBe(printed);
+      },
+    );
   });
 }

@@ -6,7 +6,7 @@ import { repository } from "../../support/running-folder.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 
 test("the example of spillway/capabilities prints the output in its comments", () => {
-  const blocks = blocksOf(readFileSync(join(repository, "docs/clients/sdk.md"), "utf8"));
+  const blocks = blocksOf(readFileSync(join(repository, "docs/reference/negotiation.md"), "utf8"));
   const program = blocks.find(({ text }) => text.includes("spillway/capabilities"))?.text ?? "";
   const shown = [...program.matchAll(/^console\.log.* \/\/ (.+)$/gm)].map(([, text]) => text);
   const args = ["--input-type=module-typescript", "--eval", program];

@@ -68,10 +68,7 @@ test("around a DST change, the next cron time is the same from any moment before
 });
 
 test("each example of the cron dialect in the docs first comes at the time shown", () => {
-  const page = readFileSync(
-    new URL("../../../docs/jobs/keys-and-limits.md", import.meta.url),
-    "utf8",
-  );
+  const page = readFileSync(new URL("../../../docs/reference/jobs.md", import.meta.url), "utf8");
   const rows = [...page.matchAll(/^\| `([^`]+)` \|.*\| (2027-[-\d]+) ([:\d]+) \|$/gm)];
   expect(rows.length).toBeGreaterThan(5);
   for (const [, cron = "", date, time] of rows) {
