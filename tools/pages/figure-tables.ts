@@ -26,7 +26,7 @@ function rowOf(benchCase: string, system: string, bench: string): BenchRow {
 
 function cell(benchCase: string, system: string, bench = "sessions"): string {
   const { median, unit } = rowOf(benchCase, system, bench);
-  return `${figure(median)} ${unit}`;
+  return `${figure(median)} ${unit.replace("item", "job")}`;
 }
 
 /** The figures of the default queue have a report of their own. */
@@ -72,7 +72,7 @@ function cpuOfItem(): string {
     ["`Memory`, HTTP, 64 in flight", "64 in flight", http],
   ] as const;
   return table(
-    ["items of 128 bytes", "CPU time of all programs and sidecars"],
+    ["jobs of 128 bytes", "CPU time of all programs and sidecars"],
     rows.map(([title, name, system]) => [title, cell(`${name}, CPU`, system, workReportOf(name))]),
   );
 }
@@ -102,7 +102,7 @@ function workBesideRivals(): string {
     ["`Memory`, HTTP, 64 in flight", "64 in flight", http, "nats jetstream"],
   ] as const;
   return table(
-    ["rate of items of 128 bytes with their results", "÷ BullMQ", "÷ NATS JetStream"],
+    ["rate of jobs of 128 bytes with their results", "÷ BullMQ", "÷ NATS JetStream"],
     rows.map(([title, name, ours, jetStream]) => {
       const rateOf = (system: string): number => rowOf(name, system, workReportOf(name)).median;
       return [title, ...["bullmq", jetStream].map((it) => figure(rateOf(ours) / rateOf(it)))];
