@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { writeFolder } from "../support/example-folder.ts";
 import { demandManifest, type Json } from "../support/manifests.ts";
 import { installPacked } from "../support/packed-package.ts";
+import { runIn } from "../support/page-files.ts";
 import { reservePort } from "../support/ports.ts";
 import { repository, type RunningFolder, startFolder } from "../support/running-folder.ts";
 import { socketCall } from "../support/socket-client.ts";
@@ -112,6 +113,13 @@ test("all workers in the docs return results, and each call responds as document
     }
   }
   expect(providers).toEqual(new Set(["worker", "batcher", "web-worker"]));
+
+  const web = running.status().programs.find(({ name }) => name === "web");
+  const own = { SPILLWAY_SOCKET: web?.sidecar.socketPath };
+  expect(JSON.parse(await runIn(repository, String(textsOf("sh")[0]), own))).toMatchObject({
+    ticket: expect.any(String),
+    outcome: { result: { sha256: helloHash } },
+  });
 
   const [shownPull = "", shownSettled = ""] = textsOf("json");
   expect(calls.map(({ verb }) => verb)).toHaveLength(5);

@@ -1,6 +1,6 @@
 /**
  * Pods with a sidecar in namespaces with quotas and limit ranges: the table of
- * docs/operations/inject.md.
+ * docs/reference/kubernetes.md.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Cluster, startCluster } from "../../cluster/index.ts";

@@ -30,7 +30,7 @@ test("the tests for node:test pass without a warning, and their process ends", a
 });
 
 test("the test for Vitest passes, although the environment names a sidecar", async () => {
-  const output = await run(String(commands[1]), { SPILLWAY_SOCKET: "/nowhere" });
+  const output = await run(String(commands[2]), { SPILLWAY_SOCKET: "/nowhere" });
   expect(output).toMatch(/Tests +1 passed/);
 });
 
@@ -39,6 +39,6 @@ skipUnless(hasPython(), needsPython)("Python", () => {
     const PATH = [dirname(pythonPath()), process.env["PATH"]].join(delimiter);
     const own = { PATH, PYTHONPATH: join(folder, "site") };
     await run(`python -m pip install --no-deps --target site ${top}/clients/python`, own);
-    expect(await run(String(commands[2]), own)).toContain("2 passed");
+    expect(await run(String(commands[1]), own)).toContain("2 passed");
   });
 });
