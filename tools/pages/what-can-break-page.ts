@@ -26,7 +26,8 @@ export function whatCanBreakPage(made: string): string {
 
 # What can break
 
-If work does not move, run these commands. Then search this page for the words that they print:
+This page lists each problem that Spillway can report, with its cause and its remedy. If jobs do not run or sessions fail, run these
+commands. Then search this page for the words that they print:
 
 \`\`\`sh
 kubectl get demands,capabilities,sessiontiers -n NAMESPACE
@@ -37,8 +38,13 @@ spillway check
 \`kubectl get\` shows the condition \`Ready\` and its reason. \`kubectl describe\` also shows the other conditions, with messages that name
 the pods and the next step. On one machine, use \`spillway status FOLDER\`.
 
-If one item does not move, \`spillway explain -n NAMESPACE TICKET\` says why. You can ignore \`MulticastReachable=False\`: see
-[multicast](install.md#multicast). [faults.md](../background/faults.md) says what happens to work while pods, nodes or the API server fail.
+If only one job is stuck, \`spillway explain -n NAMESPACE TICKET\` says why. TICKET is the job's id.
+
+In the tables, the column "you see" has the condition, the words that a command prints, and the alert. These messages call a job an *item*,
+and a worker's pod a *provider*. [The glossary](../reference/glossary.md) has our other words.
+
+You can ignore \`MulticastReachable=False\`, because [multicast is optional](install.md#multicast).
+[The fault tests](../background/faults.md) show what happens to jobs while pods, nodes or the API server fail.
 
 ${groups.join("\n")}`;
 }

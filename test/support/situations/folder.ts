@@ -7,7 +7,7 @@ export const folderSituations: readonly Situation[] = [
     name: "crashes",
     what: "A program or its sidecar keeps crashing.",
     says: { status: ["STARTS_AGAIN", "spillway up starts it again"] },
-    next: "The sentence has the last line of the error. `spillway up` prints all of it.",
+    next: "The message has the last line of the error. `spillway up` prints all of it.",
     reproducedBy: "folder",
   },
   {
@@ -38,7 +38,7 @@ export const folderSituations: readonly Situation[] = [
       status: ["SIDECAR_NOT_READY", "catching up"],
       readyz: "catching up",
     },
-    next: "Wait some seconds after a start. If it does not end, `spillway status` shows which processes do not run.",
+    next: "Wait some seconds after a start. If the problem stays, `spillway status` shows which processes do not run.",
     reproducedBy: {
       file: "test/component/cli/up/status.test.ts",
       test: "a relief process that is still catching up is reported as not ready",
@@ -60,23 +60,23 @@ export const folderSituations: readonly Situation[] = [
   },
   {
     name: "vanished",
-    what: "A Demand was removed, or its selector changed, while it still had items.",
+    what: "A Demand was removed, or its selector changed, while it still had jobs.",
     says: { status: ["DEMAND_REMOVED", "Restore its manifest to keep them"] },
-    next: "Restore the manifest or its selector within 10 minutes, and the work continues. Otherwise the items are deleted.",
+    next: "Restore the manifest or its selector within 10 minutes, and the jobs go on. Otherwise the jobs are deleted.",
     reproducedBy: "folder",
   },
   {
     name: "stranded",
-    what: "A replica with `durability: Disk` was removed. Its items wait on its disk, and their tickets get `QUEUE_AWAY`.",
+    what: "A replica with `durability: Disk` was removed. Its jobs wait on its disk, and a lookup of their ids gets `QUEUE_AWAY`.",
     says: { status: ["QUEUE_STRANDED", "is stranded"] },
-    next: "Raise `replicas` again, and the items continue. In a cluster, `status` names the claim: see [queues.md](../jobs/queues.md#on-a-disk).",
+    next: "Raise `replicas` again, and the jobs continue. In a cluster, `status` names the claim: see [Durability](../jobs/queues.md#on-a-disk).",
     reproducedBy: "folder",
   },
   {
     name: "mistaken",
     what: "A changed file has a mistake, or needs a restart.",
     says: { status: ["CHANGE_NOT_IN_EFFECT", "The old version still runs"] },
-    next: "The sentence has the file, the line and what to write there.",
+    next: "The message has the file, the line and what to write there.",
     reproducedBy: "folder",
   },
   {
@@ -88,7 +88,7 @@ export const folderSituations: readonly Situation[] = [
   },
   {
     name: "huge",
-    what: "The table of sessions does not fit into the memory of the machine, so no session is kept.",
+    what: "The table of sessions does not fit into the memory of the machine, so no session can be stored.",
     says: {
       status: ["TIER_NOT_SERVING", "keeps no sessions"],
       readyz: "the table of the session tier",

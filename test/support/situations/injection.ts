@@ -33,7 +33,7 @@ export const injectionSituations: readonly Situation[] = [
     name: "misspelt",
     what: "An annotation is misspelt and has no effect.",
     says: { check: "is not known, did you mean" },
-    next: "Write the name that the line proposes, and create the pod again.",
+    next: "Write the name that `spillway check` proposes, and create the pod again.",
     reproducedBy: checkTest,
   },
   {
@@ -85,7 +85,7 @@ export const injectionSituations: readonly Situation[] = [
     name: "outdated",
     what: "Sidecars are older than the operator.",
     says: { check: "older than the operator" },
-    next: "The line has the commands that restart them.",
+    next: "`spillway check` prints the commands that restart them.",
     reproducedBy: checkTest,
   },
 ];

@@ -4,7 +4,7 @@ import type { Situation } from "./situation.ts";
 const outages: readonly Situation[] = [
   {
     name: "away",
-    what: "No operator runs. Changes have no effect, and nothing is scaled.",
+    what: "No operator runs. Changes have no effect, nothing is scaled, and no replicated queue can fail over.",
     says: { check: "no operator is the leader", alert: "SpillwayOperatorDown" },
     next: "`kubectl get pods -n spillway-system` shows why. Sidecars can work without it for 16 hours.",
     reproducedBy: "without operator",
@@ -67,7 +67,7 @@ const outages: readonly Situation[] = [
     name: "ageing",
     what: "The certificate authority expires soon and was not replaced.",
     says: { alert: "SpillwayAuthorityEndsSoon" },
-    next: "Read the leader's log. [upgrade.md](upgrade.md) says how to replace it now.",
+    next: "Read the leader's log. [Upgrade](upgrade.md#the-certificate-authority) says how to replace it now.",
     reproducedBy: "promtool",
   },
 ];
@@ -89,7 +89,7 @@ const apiErrors: readonly Situation[] = [
   },
   {
     name: "blind",
-    what: "The operator gets no news from the API server, so it works with old data.",
+    what: "The operator gets no updates from the API server, so it works with old data.",
     says: { alert: "SpillwayWatchFailing" },
     next: "The operator's log names the kind. Look at its role, then at the API server.",
     reproducedBy: "promtool",
@@ -112,7 +112,7 @@ const apiErrors: readonly Situation[] = [
     name: "other-definitions",
     what: "The CustomResourceDefinitions belong to another version.",
     says: { check: "this version has" },
-    next: "The line has the command that updates them.",
+    next: "`spillway check` prints the command that updates them.",
     reproducedBy: {
       file: "test/cluster/command-line.test.ts",
       test: "check reports each problem on its own line",
@@ -132,7 +132,7 @@ const connections: readonly Situation[] = [
     name: "turned-away",
     what: "The operator refuses sidecars.",
     says: { alert: "SpillwaySidecarsRefused" },
-    next: "The alert has the code. [errors.md](../reference/errors.md) says what it means.",
+    next: "The alert has the code. [The list of errors](../reference/errors.md) says what it means.",
     reproducedBy: "promtool",
   },
   {
@@ -144,16 +144,16 @@ const connections: readonly Situation[] = [
   },
   {
     name: "stranger",
-    what: "Two sidecars cannot connect, so a queue has fewer providers.",
+    what: "Two sidecars cannot connect, so a queue has fewer workers.",
     says: { status: ["PEER_NOT_CONNECTED", "is not connected to"] },
-    next: "The sentence says why. Network policies must allow TCP port 17077 between sidecars.",
+    next: "The message says why. Network policies must allow TCP port 17077 between sidecars.",
     reproducedBy: "folder",
   },
   {
     name: "refusing",
     what: "Sidecars refuse each other's connections.",
     says: { alert: "SpillwayPeersRefused" },
-    next: "The alert has the code. [errors.md](../reference/errors.md) says what it means.",
+    next: "The alert has the code. [The list of errors](../reference/errors.md) says what it means.",
     reproducedBy: "promtool",
   },
 ];
@@ -163,7 +163,7 @@ const inspection: readonly Situation[] = [
     name: "unprivileged",
     what: "You have no permission to ask the sidecars, so the numbers in `spillway status` are old.",
     says: { status: ["NOT_LIVE", "The numbers are old"] },
-    next: "Ask for the permission that the sentence names.",
+    next: "Ask for the permission that the message names.",
     reproducedBy: {
       file: "test/cluster/command-line.test.ts",
       test: "without pods/portforward, status shows only the operator's numbers and send fails",

@@ -5,7 +5,7 @@ import type { Situation } from "./situation.ts";
 export const sessionSituations: readonly Situation[] = [
   {
     name: "too-large",
-    what: "The table of a SessionTier does not fit into the pod's shared memory, so no session is kept.",
+    what: "The table of a SessionTier does not fit into the pod's shared memory, so no session can be stored.",
     says: {
       condition: "Degraded=True VolumeTooSmall",
       status: ["TIER_NOT_SERVING", "keeps no sessions"],
@@ -37,14 +37,14 @@ export const sessionSituations: readonly Situation[] = [
   },
   {
     name: "apart",
-    what: "A user who signs in or out at one pod does not do so at the others.",
+    what: "A user who signs in or out at one pod is not signed in or out at the others.",
     says: { condition: "Ready=True NotShared" },
-    next: "Each pod keeps its own sessions. Create another SessionTier with `relief: {}`, or send each user to the same pod every time.",
+    next: "Each pod stores its own sessions. Create another SessionTier with `relief: {}`, or send each user to the same pod every time.",
     reproducedBy: "pods",
   },
   {
     name: "full",
-    what: "The pods that keep the shared sessions are full. Nobody new can sign in.",
+    what: "The pods that store the shared sessions are full. Nobody new can sign in.",
     says: {
       condition: "Degraded=True StorageFull",
       alert: "SpillwaySessionStorageNearlyFull",
@@ -67,7 +67,7 @@ export const sessionSituations: readonly Situation[] = [
   },
   {
     name: "tier-overloaded",
-    what: "The relief pods get more calls than they can handle. Calls wait, and those that cannot start within 4.5 s are refused unchanged.",
+    what: "The relief pods get more calls than they can handle. Calls wait, and those that cannot start within 4.5 s are refused and change nothing.",
     says: {
       condition: "Degraded=True Overloaded",
       status: ["TIER_OVERLOADED", "the tier is overloaded"],
@@ -82,19 +82,19 @@ export const sessionSituations: readonly Situation[] = [
     name: "oversized",
     what: "The Redis listener refuses commands, for example because values are too large, or drops writes to a revoked key. Many libraries hide that.",
     says: { status: ["COMMANDS_REFUSED", "refused"] },
-    next: "The problem names the commands, and says what to do, such as to raise `spec.table.entrySizeBytes`.",
+    next: "The message names the commands, and says what to do, such as to raise `spec.table.entrySizeBytes`.",
     reproducedBy: "folder",
   },
   {
     name: "keepers-away",
-    what: "A pod cannot reach the relief pods. Its reads and writes of sessions fail, and nobody is signed out. The condition says so if no pod can.",
+    what: "A pod cannot reach the relief pods. Its reads and writes of sessions fail, and nobody is signed out. The condition reports it only if no pod can reach them.",
     says: { condition: "Ready=False ReliefUnreachable", alert: "SpillwaySessionsAway" },
     next: "Check whether these pods run, and whether the network policies allow port 17077.",
     reproducedBy: "promtool",
   },
   {
     name: "few-copies",
-    what: "A relief pod does not run, is still copying, or is cut off. Sessions work, but not if a second one stops.",
+    what: "A relief pod does not run, is still copying, or is cut off. Sessions still work, but they stop if a second pod fails.",
     says: { condition: "Degraded=True CopiesMissing", alert: "SpillwaySessionCopiesMissing" },
     next: "Look at the pods that the message names, and at the events of their StatefulSet. During a rollout this is normal.",
     reproducedBy: {
@@ -136,7 +136,7 @@ export const sessionSituations: readonly Situation[] = [
     name: "shared-node",
     what: "The relief pods use fewer than three nodes although another one is free, for example after a drain. If all three share it and it fails, every user is signed out.",
     says: { status: ["RELIEF_PODS_SHARE_NODE", "share the node"], check: "share the node" },
-    next: "The operator moves one, unless it has `watchNamespaces`. Otherwise delete the pod that the message names. If it comes back to the same node, look at the free CPU and memory of the others, and at the zone of its disk.",
+    next: "The operator moves one of them, unless it has `watchNamespaces`. Otherwise delete the pod that the message names. If it comes back to the same node, look at the free CPU and memory of the others, and at the zone of its disk.",
     reproducedBy: "three nodes",
   },
   {
@@ -151,7 +151,7 @@ export const sessionSituations: readonly Situation[] = [
   },
   {
     name: "signed-out",
-    what: "All pods that keep the shared sessions were lost together, so everybody is signed out.",
+    what: "All pods that store the shared sessions were lost together, so everybody is signed out.",
     says: { status: ["SESSIONS_LOST", "lost its sessions"], alert: "SpillwaySessionsLost" },
     next: "Spread the pods of `TIER-relief` over three nodes, or give them disks.",
     reproducedBy: {

@@ -6,7 +6,7 @@ const sameMessages = "with the same contract";
 const applications: readonly Situation[] = [
   {
     name: "unserved",
-    what: "Items wait, but no program does this work.",
+    what: "Jobs wait, but no worker is connected.",
     says: {
       condition: "Ready=False NoProviders",
       status: ["NO_PROVIDER", "has no provider"],
@@ -17,20 +17,20 @@ const applications: readonly Situation[] = [
   },
   {
     name: "too-few",
-    what: "Items wait, and fewer providers are connected than `desiredProviders`.",
+    what: "Jobs wait, and fewer workers are connected than `desiredProviders`.",
     says: {
       condition: "Degraded=True BelowDesired",
       status: ["PROVIDERS_MISSING", "has 1 of 3 desired providers"],
       alert: "SpillwayProviderDeficit",
     },
-    next: "Start more of them, let `scale` of the Capability do it, or lower `desiredProviders`.",
+    next: "Start more workers, let `scale` of the Capability start them, or lower `desiredProviders`.",
     reproducedBy: "pods",
   },
   {
     name: "overloaded",
-    what: "Every provider is busy, and items wait for more than 5 minutes.",
+    what: "Every worker is busy, and jobs wait for more than 5 minutes.",
     says: { alert: "SpillwayItemsWaitTooLong" },
-    next: "Start more pods, or raise `concurrency`. `spillway explain -n NAMESPACE TICKET` shows which providers are busy.",
+    next: "Start more pods, or raise `concurrency`. `spillway explain -n NAMESPACE TICKET` shows which workers are busy.",
     reproducedBy: "pods",
   },
   {
@@ -57,23 +57,23 @@ const applications: readonly Situation[] = [
   },
   {
     name: "wrong-path",
-    what: "The program answers 404 or 405 to every item.",
+    what: "The program answers 404 or 405 to every job.",
     says: {
       condition: "Ready=False ApplicationNotAccepting",
       status: ["NOT_DELIVERING", "correct deliver.path of the Capability"],
       alert: "SpillwayApplicationNotAccepting",
     },
-    next: "Correct `deliver.path`, or add the route to the program. The items are kept.",
+    next: "Correct `deliver.path`, or add the route to the program. The jobs stay in the queue.",
     reproducedBy: "pods",
   },
   {
     name: "idle",
-    what: "The program runs, but never asks for items.",
+    what: "The program runs, but never asks for jobs.",
     says: {
       condition: "Ready=False ApplicationNotAccepting",
       status: ["NOT_DELIVERING", "the application does not pull"],
     },
-    next: "The program must pull items of this Capability. Compare the name. To push items instead, add `deliver` to the Capability.",
+    next: "The program must pull jobs of this Capability. Compare the name in its code with the manifest. To push jobs instead, add `deliver` to the Capability.",
     reproducedBy: "pods",
   },
   {
@@ -91,7 +91,7 @@ const applications: readonly Situation[] = [
 const attempts: readonly Situation[] = [
   {
     name: "too-slow",
-    what: "Items take longer than their lease, so they are done again and again.",
+    what: "Jobs take longer than their lease, so they are done again and again.",
     says: {
       status: ["LEASES_LOST", "is too slow for its leases"],
       alert: "SpillwayAttemptsFailing",
@@ -101,9 +101,9 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "mistyped",
-    what: "The program's results are refused with `INVALID_PAYLOAD`, so items are done again and again.",
+    what: "The program's results are refused with `INVALID_PAYLOAD`, so jobs are done again and again.",
     says: { status: ["RESULTS_REFUSED", "sends invalid results"] },
-    next: "The sentence names the field and the rule. Correct the result of the program.",
+    next: "The message names the field and the rule. Correct the result of the program.",
     reproducedBy: "folder",
   },
   {
@@ -118,14 +118,14 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "given-up",
-    what: "Items were given up: the program rejected them, or all attempts failed.",
+    what: "Jobs are dead, because the worker has rejected them or all their attempts have failed.",
     says: { status: ["ITEMS_DEAD", "dead, the last with BROKEN"], alert: "SpillwayDeadLetters" },
     next: "`spillway explain` shows why. Correct the cause, then run `spillway redrive -n NAMESPACE DEMAND --all`.",
     reproducedBy: "pods",
   },
   {
     name: "unknown-kind",
-    what: "No worker has the code for a kind, so its items come back again and again.",
+    what: "No worker has the code for a kind, so its jobs come back again and again.",
     says: { status: ["KIND_UNKNOWN", "have no code for"], alert: "SpillwayKindUnknown" },
     next: "Release workers that have the kind, or run `spillway cancel -n NAMESPACE DEMAND --kind KIND`.",
     reproducedBy: "folder",
@@ -134,7 +134,7 @@ const attempts: readonly Situation[] = [
     name: "stalled-batch",
     what: "A batch has not moved for ten minutes, so its parent waits.",
     says: { status: ["BATCH_STALLED", "has not moved"] },
-    next: "`spillway items -n NAMESPACE DEMAND --batch ID` lists its items, and `spillway explain` says why one waits. If none is open, other items fill the queue: add workers, or raise `queue.maxItems`.",
+    next: "`spillway items -n NAMESPACE DEMAND --batch ID` lists its jobs, and `spillway explain` says why one waits. If all have ended, other jobs fill the queue: add workers, or raise `queue.maxItems`.",
     reproducedBy: {
       file: "test/unit/cli/inspect/work-status.jobs.test.ts",
       test: "a stalled batch is a problem, unless its items only wait for their times",
@@ -142,14 +142,14 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "dropping",
-    what: "More items were given up than are kept. The oldest were deleted and cannot be tried again.",
+    what: "More jobs have died than the queue retains. The oldest were deleted, and cannot be retried.",
     says: { status: ["DEAD_ITEMS_DROPPED", "were deleted because too many are kept"] },
-    next: "Raise `deadLetter.maxItems`. The producers got an error, and can add the items again.",
+    next: "Raise `deadLetter.maxItems`. The producers got an error, and can add the jobs again.",
     reproducedBy: "folder",
   },
   {
     name: "keyed",
-    what: "Items have idempotency, ordering or unique keys, and each pod of the Demand has its own queue. A key holds only within one pod's queue, so work may be done twice or out of order.",
+    what: "Jobs have idempotency, ordering or unique keys, and each pod of the Demand has its own queue. A key holds only within one pod's queue, so jobs may run twice or out of order.",
     says: { status: ["KEYS_NOT_SHARED", "a key holds only within one of them"] },
     next: "Create the Demand without `queue.durability`, or send each key to the same pod every time. If you already do, ignore the warning.",
     reproducedBy: "folder",
@@ -170,9 +170,9 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "unconfirmed",
-    what: "The backup of a replicated queue is silent, and the primary gets no new term. Nothing moves.",
+    what: "The backup of a replicated queue does not respond, and no operator allows the primary to go on without it. The queue stands still.",
     says: { status: ["QUEUE_STALLED", "stands still"] },
-    next: "Start the operator. The primary then goes on alone, and fills a new backup.",
+    next: "Start the operator. The primary then goes on alone, and copies the queue to a new backup.",
     reproducedBy: {
       file: "test/unit/cli/up/folder-status.test.ts",
       test: "a replicated queue without a primary or backup is a problem",
@@ -180,19 +180,19 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "overflowing",
-    what: "The queue is full. New items are refused with `QUEUE_FULL`, or their callers wait.",
+    what: "The queue is full. New jobs are refused with `QUEUE_FULL`, or their callers wait.",
     says: {
       status: ["QUEUE_FULL", "is full"],
       alert: "SpillwayQueueRefusing",
     },
-    next: "Start more providers, or raise `queue.maxItems` and `queue.maxBytes`. Producers should try again later.",
+    next: "Start more workers, or raise `queue.maxItems` and `queue.maxBytes`. Producers should try again later.",
     reproducedBy: "pods",
   },
   {
     name: "forgetful",
-    what: "Unfinished items were lost: a sidecar crashed, a node was lost, or all producers ended while no worker stood by.",
+    what: "Unfinished jobs were lost: a sidecar crashed, a node was lost, or all producers ended while no worker stood by.",
     says: { status: ["ITEMS_LOST", "as last reported"], alert: "SpillwayItemsLost" },
-    next: "Add the items again. [queues.md](../jobs/queues.md) says how to keep them next time.",
+    next: "Add the jobs again. [Durability](../jobs/queues.md) says how to prevent the next loss.",
     reproducedBy: "folder",
   },
   {
@@ -230,7 +230,7 @@ const attempts: readonly Situation[] = [
     name: "marooned",
     what: "All replicas of a queue are on a node that does not respond. The queue waits, and adds fail.",
     says: { condition: "Ready=False NodeLost", alert: "SpillwayQueueNodeLost" },
-    next: "Bring the node back. Or switch it off and run the command in the message, which loses the items.",
+    next: "Bring the node back. Or switch it off and run the command in the message, which loses the jobs.",
     reproducedBy: {
       file: "test/component/operator/controller/cache/cluster-cache.queue-risks.test.ts",
       test: "a queue on a lost node names the command that ends the wait, and has a metric",
@@ -250,7 +250,7 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "bloated",
-    what: "The database needs a second or more to find new rows, so items start late.",
+    what: "The database needs a second or more to find new rows, so jobs start late.",
     says: { status: ["DATABASE_SLOW", "stops vacuum"] },
     next: "End the long transaction that the message mentions, or give the database more CPU.",
     reproducedBy: {
@@ -270,7 +270,7 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "no-pod-left",
-    what: "No producer and no worker of a Demand runs any more, as after the end of a Job.",
+    what: "No producer and no worker of a Demand runs any more, for example because a Kubernetes Job has ended.",
     says: { condition: "Ready=False NoEligiblePod" },
     next: "The next pod begins a new queue. With `queue.dedicated`, the queue outlives its producers.",
     reproducedBy: {
@@ -282,7 +282,7 @@ const attempts: readonly Situation[] = [
     name: "filling",
     what: "The queue is nearly full.",
     says: { alert: "SpillwayQueueNearlyFull" },
-    next: "Start more providers, or raise `queue.maxItems` and `queue.maxBytes`, before it is full.",
+    next: "Start more workers, or raise `queue.maxItems` and `queue.maxBytes`, before it is full.",
     reproducedBy: "pods",
   },
 ];
@@ -326,7 +326,7 @@ const resources: readonly Situation[] = [
       condition: "Ready=False NoProviders",
       status: ["INCOMPATIBLE", "does not match the Demand"],
     },
-    next: "Give the field that the sentence names its old type, or a new field number.",
+    next: "Give the field that the message names its old type, or a new field number.",
     reproducedBy: "pods",
   },
   {
@@ -341,7 +341,7 @@ const resources: readonly Situation[] = [
   },
   {
     name: "unscheduled",
-    what: "A schedule has a wrong cron expression or time zone, or a request that does not fit the contract. The Demand runs without it.",
+    what: "A schedule has a wrong cron expression or time zone, or data that does not fit the contract. The Demand runs without it.",
     says: {
       condition: "Accepted=False ScheduleInvalid",
       status: ["CONDITION", "(ScheduleInvalid)"],
@@ -395,7 +395,7 @@ const resources: readonly Situation[] = [
 const scaling: readonly Situation[] = [
   {
     name: "targetless",
-    what: "The target that the Capability should scale does not exist, so no provider is started.",
+    what: "The target that the Capability should scale does not exist, so no worker is started.",
     says: {
       condition: "Degraded=True ScaleTargetNotFound",
       status: ["CONDITION", "(ScaleTargetNotFound)"],
@@ -415,7 +415,7 @@ const scaling: readonly Situation[] = [
   },
   {
     name: "second-scaler",
-    what: "Another Capability already scales the same target, or scales for the same messages.",
+    what: "Another Capability already scales the same target, or scales workers for the same contract.",
     says: {
       condition: "Degraded=True RouteAlreadyScaled",
       status: ["CONDITION", "(RouteAlreadyScaled)"],
@@ -425,9 +425,9 @@ const scaling: readonly Situation[] = [
   },
   {
     name: "scaling-limited",
-    what: "Items wait, and the target is not scaled up, because more workers would get none.",
+    what: "Jobs wait, and the target is not scaled up, because more workers would get none.",
     says: { condition: "Progressing=False ScalingLimited" },
-    next: "Raise `maxProviders` of the Demand. If the items share few ordering keys, use more keys. If `maxRunning` or `rateLimit` holds them back, raise that, or leave it.",
+    next: "Raise `maxProviders` of the Demand. If the jobs share few ordering keys, use more keys. If `maxRunning` or `rateLimit` holds them back, raise that limit, or accept the wait.",
     reproducedBy: {
       file: "test/unit/operator/reconcile/scaling/capability.test.ts",
       test: "grows only to the queues' maxProviders, and reports ScalingLimited",
