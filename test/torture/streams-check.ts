@@ -27,6 +27,7 @@ export type LogEntry =
   | AddedEntry
   | { type: "outcome"; payload: string; ticket: string | undefined; end: string }
   | { type: "delivered"; payload: string; ticket: string }
+  | { type: "stepped"; payload: string; ticket: string; result: string }
   | { type: "finished"; program: string; socketPath: string };
 
 /** What a campaign leaves behind. */

@@ -32,6 +32,8 @@ export interface StreamsPlan {
   readonly program?: string;
   /** The main file of the sidecars. @default that of this checkout */
   readonly sidecarMain?: string;
+  /** The database of the queues with the durability `Postgres`. */
+  readonly postgresUri?: string;
 }
 
 type Queue = readonly [socketPath: string, demand: string];
@@ -151,7 +153,8 @@ function startUp(folder: string, plan: StreamsPlan): ChildProcess {
       queue,
       lease: { duration: "2s" },
       retry: { maxAttempts: plan.maxAttempts, backoff: { max: "200ms" } },
-      retention: { maxItems: 1_000_000, maxBytes: "1Gi" },
+      // PostgreSQL has no such limits.
+      retention: queue.durability === "Postgres" ? {} : { maxItems: 1_000_000, maxBytes: "1Gi" },
     }),
     manifest("Capability", name, "worker", { concurrency: 16 }),
   ]);
@@ -162,7 +165,9 @@ function startUp(folder: string, plan: StreamsPlan): ChildProcess {
     command: [process.execPath, program, name, String(plan.pauseMs), ...Object.keys(queues)],
   }));
   writeFileSync(join(project, "manifests.yaml"), manifests.join("---\n"));
-  writeFileSync(join(project, "apps.yaml"), stringify({ apps }));
+  if (plan.postgresUri) writeFileSync(join(project, "db.uri"), plan.postgresUri, { mode: 0o600 });
+  const postgres = plan.postgresUri && { uriFile: "db.uri" };
+  writeFileSync(join(project, "apps.yaml"), stringify({ postgres, apps }));
   const output = openSync(join(folder, "up.log"), "a");
   const args =
     sidecarMain === undefined
@@ -193,7 +198,8 @@ async function listEnds(queues: readonly Queue[]): Promise<Map<string, string>> 
   return ends;
 }
 
-function endOfItem({ outcome, state, code }: Json): string {
+/** An item's result, or its code, or its state if it is unfinished. */
+export function endOfItem({ outcome, state, code }: Json): string {
   return outcome?.result ?? (outcome?.system ?? outcome?.error)?.code ?? state ?? code;
 }
 

@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { existsSync, openSync, writeSync } from "node:fs";
 import { createConnection, createServer } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
-import { Capability, CML, Demand } from "spillway";
+import { Capability, CML, Demand, type WorkContext } from "spillway";
 import type { LogEntry } from "./streams-check.ts";
 
 const [role, pauseMs, ...names] = process.argv.slice(2);
@@ -51,9 +51,21 @@ async function produce(name: string): Promise<void> {
   await demand.close({ graceMs: 600_000 });
 }
 
+/** Saves a step, and sleeps again and again until the load ends. @returns the step's result. */
+async function sleeper(payload: string, job: WorkContext): Promise<string> {
+  const saved = await job.step("only once", () => {
+    const result = randomUUID();
+    log({ type: "stepped", payload, ticket: job.ticket, result });
+    return result;
+  });
+  for (let count = 0; !existsSync("stop"); count++) await job.sleep(`sleep ${count}`, 5_000);
+  return saved;
+}
+
 function work(name: string): Capability<string, string> {
-  return new Capability<string, string>({ name, json: name }, async (payload, { ticket }) => {
-    log({ type: "delivered", payload, ticket });
+  return new Capability<string, string>({ name, json: name }, async (payload, job) => {
+    log({ type: "delivered", payload, ticket: job.ticket });
+    if (payload === `${name}/sleeper`) return sleeper(payload, job);
     await delay(Math.random() * 40);
     // Each attempt has another result, so a second outcome would differ from the first.
     return `${payload} ${randomUUID().slice(0, 8)}`;

@@ -1,28 +1,47 @@
 /** Replaces the sidecars of producers, workers and dedicated nodes one at a time, under load. */
 import { copyFileSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { onTestFinished } from "vitest";
 import { eventually } from "../../support/eventually.ts";
+import { PostgresServer } from "../../support/postgres-server.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { get, StreamsFolder } from "../../torture/streams-folder.ts";
+import { addSleeper, checkSleeper } from "./sleeping-jobs.ts";
 
-const queues = {
+const allQueues = {
   disk: { durability: "Disk" },
   replicated: { durability: "Replicated" },
   dedicated: { dedicated: { storage: "4Gi" } },
+  postgres: { durability: "Postgres" },
 };
 
-/** These programs outlive their sidecar, which acknowledges no add while it stops. */
-const expected = /\.sidecar ended \(exit code 0\)| was refused: DRAINING$/;
+type DemandName = keyof typeof allQueues;
+
+interface RollOptions {
+  /** How many of the sidecars are replaced. @default all */
+  readonly count?: number;
+  /** The Demands that get load. Each of them but `disk` also has a sleeping job. */
+  readonly demands: readonly DemandName[];
+}
+
+const expected = [
+  /\.sidecar ended \(exit code 0\)/,
+  // These programs outlive their sidecar, which acknowledges no add while it stops.
+  / was refused: DRAINING$/,
+  // A busy machine makes a connection time out. `awaitHealth` notices if that lasts.
+  /the database cannot be used .* cannot be reached \(timeout\)/,
+];
 
 /**
- * `spillway up` of this checkout is the operator, which is always upgraded first.
+ * The operator and the schema of PostgreSQL are those of this checkout, because they are always
+ * upgraded first.
  * @param releases built folders. Everything starts with the first, whose SDK the programs keep.
- * @param count how many of the sidecars are replaced. @default all
- * @returns a sentence for each broken rule of streams-check.ts, and for each error in the log.
+ * @returns a sentence for each broken rule of streams-check.ts and of sleeping-jobs.ts, and for
+ *   each error in the log.
  */
 export async function rollQueues(
   [first, ...later]: readonly [string, ...string[]],
-  count?: number,
+  { count, demands }: RollOptions,
 ): Promise<string[]> {
   const program = join(first, "streams-program.ts");
   copyFileSync(join(import.meta.dirname, "../../torture/streams-program.ts"), program);
@@ -30,20 +49,31 @@ export async function rollQueues(
   const current = join(temporaryFolder(), "current");
   symlinkSync(first, current);
   const sidecarMain = join(current, "dist/sidecar/main.js");
-  const running = new StreamsFolder({ queues, program, sidecarMain, pauseMs: 100, maxAttempts: 5 });
+  const running = new StreamsFolder({
+    queues: Object.fromEntries(demands.map((name) => [name, allQueues[name]])),
+    ...(demands.includes("postgres") && { postgresUri: await startDatabase() }),
+    program,
+    sidecarMain,
+    pauseMs: 100,
+    maxAttempts: 5,
+  });
   try {
     await running.awaitLoad();
-    await awaitHealth(running);
+    await awaitHealth(running, demands);
+    const sleepers = await Promise.all(
+      demands.filter((name) => name !== "disk").map((name) => addSleeper(running, name)),
+    );
     for (const release of later) {
       symlinkSync(release, `${current}.new`);
       renameSync(`${current}.new`, current);
       for (const nodeId of alternatingOrder(running).slice(0, count)) {
         await restartSidecar(running, nodeId);
-        await awaitHealth(running);
+        await awaitHealth(running, demands);
       }
     }
     const { wrong } = await running.check([]);
-    return wrong.filter((line) => !expected.test(line));
+    for (const sleeper of sleepers) wrong.push(...(await checkSleeper(running, sleeper)));
+    return wrong.filter((line) => !expected.some((it) => it.test(line)));
   } catch (error) {
     const log = readFileSync(join(running.folder, "up.log"), "utf8").slice(-10_000);
     throw new Error(`${String(error)}. The log ends with:\n${log}`, { cause: error });
@@ -51,6 +81,13 @@ export async function rollQueues(
     await running.stop();
     rmSync(running.folder, { recursive: true });
   }
+}
+
+/** @returns the URI of a database that lasts until the test ends. */
+async function startDatabase(): Promise<string> {
+  const server = await PostgresServer.start();
+  onTestFinished(() => server.remove());
+  return server.uriOf(await server.createDatabase());
 }
 
 /** The first replica of each kind goes first, so that all kinds have both versions at once. */
@@ -72,11 +109,11 @@ async function restartSidecar(running: StreamsFolder, nodeId: string): Promise<v
 }
 
 /**
- * Waits until both pairs are redundant, and new items of each Demand and producer have been done.
+ * Waits until each pair is redundant, and new items of each Demand and producer have been done.
  */
-async function awaitHealth(running: StreamsFolder): Promise<void> {
+async function awaitHealth(running: StreamsFolder, demands: readonly DemandName[]): Promise<void> {
   const sockets = running.producerSockets();
-  for (const demand of ["replicated", "dedicated"]) {
+  for (const demand of demands.filter((it) => it === "replicated" || it === "dedicated")) {
     const isRedundant = async (): Promise<boolean> => {
       const views = await Promise.all(sockets.map((it) => get(it, `/v1/demands/${demand}`)));
       return views.every(({ replication }) => replication?.isRedundant === true);
@@ -92,7 +129,7 @@ async function awaitHealth(running: StreamsFolder): Promise<void> {
         ? `${it.demand} ${it.program}`
         : [],
     );
-    return new Set(sources).size === sockets.length * Object.keys(queues).length;
+    return new Set(sources).size === sockets.length * demands.length;
   };
   await eventually(hasProgress, { what: "outcomes of new items", intervalMs: 500 });
 }

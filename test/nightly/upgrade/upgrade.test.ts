@@ -19,8 +19,9 @@ beforeAll(() => void buildRevision(baseRevision, base));
 afterAll(() => rmSync(base, { recursive: true }));
 
 describe("an upgrade and a rollback under load", () => {
-  test("lose and double no item", async () => {
-    expect(await rollQueues([base, head, base])).toEqual([]);
+  test("lose and double no item, and repeat no step of a sleeping job", async () => {
+    const demands = ["disk", "replicated", "dedicated", "postgres"] as const;
+    expect(await rollQueues([base, head, base], { demands })).toEqual([]);
   });
 
   test("sign nobody out", async () => {
@@ -33,13 +34,15 @@ describe("an upgrade and a rollback under load", () => {
 });
 
 describe("the test notices", () => {
+  const oneDisk = { demands: ["disk"], count: 1 } as const;
+
   test("a field of a message that gets another number", async () => {
     const file = "proto/gen/codecs/work-work.ts";
     const edits = [
       { file, from: "to.bytes(18, it.result)", to: "to.bytes(122, it.result)" },
       { file, from: "case 18: it.result =", to: "case 122: it.result =" },
     ];
-    const wrong = await rollQueues([base, buildEdited(edits, temporaryFolder())], 1);
+    const wrong = await rollQueues([base, buildEdited(edits, temporaryFolder())], oneDisk);
     expect(wrong).toContainEqual(expect.stringMatching(/^disk\/.* INVALID_RESULT/));
   });
 
@@ -49,8 +52,21 @@ describe("the test notices", () => {
       from: 'import { crc32 } from "node:zlib";',
       to: 'import * as zlib from "node:zlib"; const crc32 = (it: Buffer) => zlib.crc32(it, 1);',
     };
-    const wrong = await rollQueues([base, buildEdited([edit], temporaryFolder())], 1);
+    const wrong = await rollQueues([base, buildEdited([edit], temporaryFolder())], oneDisk);
     expect(wrong).toContainEqual(expect.stringMatching(/^disk\/.* QUEUE_LOST/));
+  });
+
+  test("a stored checkpoint that gets another number", async () => {
+    const file = "proto/gen/codecs/queues-queues.ts";
+    const edits = [
+      { file, from: "to.uint32(514, writeCheckpoint", to: "to.uint32(1594, writeCheckpoint" },
+      { file, from: "case 514: it.checkpoint =", to: "case 1594: it.checkpoint =" },
+    ];
+    const demands = ["replicated", "postgres"] as const;
+    const wrong = await rollQueues([base, buildEdited(edits, temporaryFolder())], { demands });
+    for (const demand of demands) {
+      expect(wrong).toContainEqual(expect.stringContaining(`${demand}/sleeper ran its step`));
+    }
   });
 
   test("session records with another layout and the same version", async () => {
