@@ -4,6 +4,7 @@ on:
   schedule:
     - cron: "57 2 * * *"
   workflow_dispatch:
+  workflow_call:
 permissions:
   contents: read
 jobs:

@@ -4,6 +4,7 @@ on:
   schedule:
     - cron: "37 2 * * *"
   workflow_dispatch:
+  workflow_call:
 permissions:
   contents: read
 jobs:

@@ -13,7 +13,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll } from "vitest";
-import { npmArchives } from "../../tools/release/npm-packages.ts";
+import { npmArchives } from "../../tools/release/files.ts";
 import { top } from "../tidy/tree.ts";
 import { packedFolder } from "./build-once.ts";
 

@@ -8,7 +8,17 @@ import { brokenSource, type SourceEdit } from "../sim/breaks/install-break.ts";
 import { repository } from "./running-folder.ts";
 
 /** The commit or tag from which upgrades are tested. */
-export const baseRevision = readFileSync(join(repository, "test/upgrade-base.txt"), "utf8").trim();
+export const baseRevision = baseRevisionOf(repository);
+
+/** The commit of a release names its own tag, so it takes the base of its parent. */
+export function baseRevisionOf(checkout: string): string {
+  const file = "test/upgrade-base.txt";
+  const git = (...args: string[]): string =>
+    spawnSync("git", args, { cwd: checkout, encoding: "utf8" }).stdout.trim();
+  const named = readFileSync(join(checkout, file), "utf8").trim();
+  const isRelease = git("tag", "--points-at", "HEAD").split("\n").includes(named);
+  return isRelease ? git("show", `HEAD^:${file}`) : named;
+}
 
 /** Writes the sources of a commit or tag into an empty folder. */
 export function extractRevision(revision: string, folder: string): void {

@@ -1,15 +1,17 @@
 /** Checks the contents of a release. test/nightly/release installs its files as a user does. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import manifest from "../../package.json" with { type: "json" };
 import { registry, repository } from "../../tools/release/destination.ts";
-import { releaseFiles } from "../../tools/release/parts.ts";
+import { releaseFiles } from "../../tools/release/files.ts";
+import { publishScript } from "../../tools/release/publish.ts";
 import { filesAtVersion } from "../../tools/release/set-version.ts";
 import { nightlyParts } from "../ci/parts.ts";
 import { packedArchive } from "../support/packed-package.ts";
+import { baseRevisionOf } from "../support/releases.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { runTool } from "./run-tool.ts";
 import { readFiles, top } from "./tree.ts";
@@ -69,6 +71,70 @@ describe("the library's types", () => {
 test("the nightly workflow runs every nightly part", () => {
   const { jobs } = parse(readFileSync(join(top, ".github/workflows/nightly.yml"), "utf8"));
   expect(jobs.nightly.strategy.matrix.part).toEqual(Object.keys(nightlyParts).sort());
+});
+
+interface Job {
+  readonly uses?: string;
+  readonly needs?: readonly string[];
+  readonly permissions?: object;
+  readonly steps?: readonly { uses?: string; run?: string }[];
+}
+
+describe("the release workflow", () => {
+  const workflows = readFiles(/^\.github\/workflows\//).map(({ path, text }) => ({
+    uses: `./${path}`,
+    ...(parse(text) as { on: object; permissions: object; jobs: Record<string, Job> }),
+  }));
+  const withCalled = (path: string | undefined): typeof workflows =>
+    workflows
+      .filter(({ uses }) => uses === path)
+      .flatMap((it) => [it, ...Object.values(it.jobs).flatMap(({ uses }) => withCalled(uses))]);
+  const running = withCalled("./.github/workflows/release.yml");
+  const { publish, ...others } = running[0]?.jobs ?? {};
+
+  test("gives rights and secrets only to the job that publishes", () => {
+    for (const { uses, permissions, jobs, ...rest } of running) {
+      expect(permissions, uses).toEqual({ contents: "read" });
+      const unprivileged = [rest, ...Object.values(jobs).filter((it) => it !== publish)];
+      expect(JSON.stringify(unprivileged), uses).not.toMatch(/permissions|secrets|environment/);
+    }
+  });
+
+  test("publishes only after the build and every workflow of tests have passed", () => {
+    const tests = workflows.filter(({ on }) => "schedule" in on || "pull_request" in on);
+    expect(Object.values(others).map(({ uses }) => uses)).toEqual(
+      expect.arrayContaining(tests.map(({ uses }) => uses)),
+    );
+    expect(publish?.needs?.toSorted()).toEqual(Object.keys(others).sort());
+    expect(JSON.stringify(running)).not.toMatch(/"(if|continue-on-error)":/);
+  });
+
+  test("installs and builds nothing in the job that publishes", () => {
+    expect(publish?.steps?.flatMap(({ run }) => run ?? [])).toEqual([
+      'node tools/release/publish.ts "$RUNNER_TEMP/release"',
+    ]);
+    expect(publishScript()).not.toMatch(/\b(npx|pipx?|uvx|install|ci|run|build|exec)\s/);
+  });
+
+  test("publishes with code that loads without any package", () => {
+    const folder = temporaryFolder();
+    for (const path of ["package.json", "tools/release", "runtime"]) {
+      cpSync(join(top, path), join(folder, path), { recursive: true });
+    }
+    const load = ["-e", 'import("./tools/release/publish.ts")'];
+    expect(spawnSync(process.execPath, load, { cwd: folder, encoding: "utf8" }).stderr).toBe("");
+  });
+
+  test("tests the upgrade from the base before, and not from the release itself", () => {
+    const folder = temporaryFolder();
+    const run = (script: string) => execFileSync("sh", ["-ec", script], { cwd: folder });
+    const commit = "git add . && git -c user.name=ann -c user.email=ann@localhost commit -qm next";
+    run(`git init -q -b main; mkdir test; echo v1 >test/upgrade-base.txt; ${commit}`);
+    run(`echo v2 >test/upgrade-base.txt; ${commit}; git tag v2`);
+    expect(baseRevisionOf(folder)).toBe("v1");
+    run(`${commit} --allow-empty`);
+    expect(baseRevisionOf(folder)).toBe("v2");
+  });
 });
 
 describe("a release", () => {

@@ -18,12 +18,6 @@ const { version, license, type, dependencies } = manifest;
 
 type Name = keyof typeof dependencies;
 
-/** The file that `packNpmPackages` writes for each package, by the package's name. */
-export const npmArchives = {
-  spillway: `spillway-${version}.tgz`,
-  "spillway-cli": `spillway-cli-${version}.tgz`,
-} as const;
-
 const commonFields = {
   version,
   license,
@@ -174,7 +168,7 @@ async function stageCommand(folder: string): Promise<object> {
   };
 }
 
-/** Writes `npmArchives` into a folder that exists. `dist` must have been built. */
+/** Writes `npmArchives` of files.ts into a folder that exists. `dist` must have been built. */
 export async function packNpmPackages(destination: string): Promise<void> {
   const stages = { spillway: stageLibrary, "spillway-cli": stageCommand };
   for (const [name, stage] of Object.entries(stages)) {

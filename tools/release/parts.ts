@@ -1,4 +1,4 @@
-/** The parts of a release. Each writes its files into a folder, and names how to publish them. */
+/** The parts of a release. Each writes its files into a folder, and publishes nothing. */
 import { execFileSync } from "node:child_process";
 import {
   chmodSync,
@@ -15,33 +15,12 @@ import { parseDocument } from "yaml";
 import lock from "../../package-lock.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
 import { registry, repository } from "./destination.ts";
-import { npmArchives, packNpmPackages } from "./npm-packages.ts";
+import { imageArchives, releaseFiles } from "./files.ts";
+import { packNpmPackages } from "./npm-packages.ts";
 
 const top = join(import.meta.dirname, "../..");
 const { version } = manifest;
-const { host } = new URL(`oci://${registry}`);
 const namespace = "spillway-system";
-
-/** The names of a release's files. */
-export const releaseFiles = {
-  ...npmArchives,
-  wheel: `spillway_client-${version}-py3-none-any.whl`,
-  // Helm's own name for it would be that of the library.
-  chart: `spillway-${version}.chart.tgz`,
-  manifest: "install.yaml",
-  sbom: `spillway-${version}.cdx.json`,
-  checksums: "SHA256SUMS",
-} as const;
-
-/** A program and its arguments. */
-type Command = readonly [string, ...string[]];
-
-export interface Part {
-  /** Writes the part's files into a folder. */
-  readonly write?: (folder: string) => void | Promise<void>;
-  /** @returns the commands that publish the part. */
-  readonly publish: (folder: string) => Command[];
-}
 
 function run(program: string, args: readonly string[]): string {
   return execFileSync(program, args, { cwd: top, encoding: "utf8", maxBuffer: 64 << 20 });
@@ -126,52 +105,22 @@ function writeSbom(folder: string): void {
   });
 }
 
-/** Helm uses Docker's credentials too. */
-const logIn = [
-  "sh",
-  "-c",
-  `printenv REGISTRY_PASSWORD | docker login --password-stdin -u "$REGISTRY_USER" ${host}`,
-] as const;
-
-function pushImage(target: string): Command {
-  return [
-    "docker",
-    ...["buildx", "build", "--platform", "linux/amd64,linux/arm64", "--target", target],
-    ...["--label", `org.opencontainers.image.source=${repository}`],
-    ...["--tag", `${registry}/spillway-${target}:${version}`, "--push", "."],
-  ];
+function writeImages(folder: string): void {
+  for (const [target, archive] of Object.entries(imageArchives)) {
+    run("docker", [
+      ...["buildx", "build", "--platform", "linux/amd64,linux/arm64", "--target", target],
+      ...["--label", `org.opencontainers.image.source=${repository}`],
+      ...["--tag", `${registry}/spillway-${target}:${version}`],
+      ...["--output", `type=oci,dest=${join(folder, archive)}`, "."],
+    ]);
+  }
 }
 
-/** They are published in this order, so that nothing is public before what it refers to. */
-export const parts: Readonly<Record<string, Part>> = {
-  images: { publish: () => [logIn, ...["operator", "sidecar", "example"].map(pushImage)] },
-  chart: {
-    write: writeChart,
-    publish: (folder) => [
-      logIn,
-      ["helm", "push", join(folder, releaseFiles.chart), `oci://${registry}/charts`],
-    ],
-  },
-  npm: {
-    write: packNpmPackages,
-    publish: (folder) =>
-      Object.values(npmArchives).map((name) => ["npm", "publish", join(folder, name)]),
-  },
-  wheel: {
-    write: writeWheel,
-    publish: (folder) => [
-      ["pipx", "run", "twine==7.0.0", "upload", join(folder, releaseFiles.wheel)],
-    ],
-  },
-  sbom: { write: writeSbom, publish: () => [] },
-  announcement: {
-    publish: (folder) => [
-      [
-        "gh",
-        ...["release", "create", `v${version}`, "--verify-tag", "--title", version],
-        ...["--notes", `The changes: ${repository}/blob/v${version}/CHANGELOG.md`],
-        ...Object.values(releaseFiles).map((name) => join(folder, name)),
-      ],
-    ],
-  },
+/** The function that writes the files of each part. */
+export const parts: Readonly<Record<string, (folder: string) => void | Promise<void>>> = {
+  chart: writeChart,
+  npm: packNpmPackages,
+  wheel: writeWheel,
+  sbom: writeSbom,
+  images: writeImages,
 };

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import manifest from "../../../package.json" with { type: "json" };
 import { libraryNodeVersion } from "../../../runtime/process/node-version.ts";
-import { releaseFiles } from "../../../tools/release/parts.ts";
+import { releaseFiles } from "../../../tools/release/files.ts";
 import { blocksUnder } from "../../chart/helm/page-commands.ts";
 import { followPage, installStep, runIn, type Terminal } from "../../support/page-reader.ts";
 import { PostgresServer } from "../../support/postgres-server.ts";

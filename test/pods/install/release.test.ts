@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
 import { registry } from "../../../tools/release/destination.ts";
-import { releaseFiles } from "../../../tools/release/parts.ts";
+import { releaseFiles } from "../../../tools/release/files.ts";
 import { eventually } from "../../support/eventually.ts";
 import { version } from "../images.ts";
 import {

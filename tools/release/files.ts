@@ -1,0 +1,43 @@
+/** The files that the build of a release hands to its publication. This file imports no package. */
+import { createHash } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import manifest from "../../package.json" with { type: "json" };
+
+const { version } = manifest;
+
+/** The archive of each npm package, by the package's name. */
+export const npmArchives = {
+  spillway: `spillway-${version}.tgz`,
+  "spillway-cli": `spillway-cli-${version}.tgz`,
+} as const;
+
+/** The OCI archive of each image, with all its platforms, by its target in the Dockerfile. */
+export const imageArchives = {
+  operator: `spillway-operator-${version}.oci.tar`,
+  sidecar: `spillway-sidecar-${version}.oci.tar`,
+  example: `spillway-example-${version}.oci.tar`,
+} as const;
+
+/** The names of the files that a dry run writes. */
+export const releaseFiles = {
+  ...npmArchives,
+  wheel: `spillway_client-${version}-py3-none-any.whl`,
+  // Helm's own name for it would be that of the library.
+  chart: `spillway-${version}.chart.tgz`,
+  manifest: "install.yaml",
+  sbom: `spillway-${version}.cdx.json`,
+  checksums: "SHA256SUMS",
+} as const;
+
+export const allFiles: readonly string[] = Object.values({ ...imageArchives, ...releaseFiles });
+
+/** @returns the lines that `sha256sum` would print for the release's files that a folder has. */
+export function checksumsOf(folder: string): string[] {
+  return allFiles
+    .filter((name) => name !== releaseFiles.checksums && existsSync(join(folder, name)))
+    .map((name) => {
+      const digest = createHash("sha256").update(readFileSync(join(folder, name)));
+      return `${digest.digest("hex")}  ${name}\n`;
+    });
+}
