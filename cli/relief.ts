@@ -1,7 +1,12 @@
-/** `spillway/relief`: relief nodes with hooks of your own, or with a database of your choice. */
+/**
+ * Relief nodes store the sessions that pods share. This entry runs one with your own hooks, or with
+ * a database of your choice.
+ * @module spillway/relief
+ */
 import type { LogLevel } from "../runtime/index.ts";
 import type { ReliefStore } from "../sidecar/sessions/store/relief-store.ts";
 
+export type { LogLevel };
 export { type StoreCheck, storeContract } from "../sidecar/sessions/store/store-contract.ts";
 export type {
   OpenStore,

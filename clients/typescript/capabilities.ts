@@ -1,9 +1,11 @@
 /**
- * `spillway/capabilities`: the members of a group agree on the best format that all of them
- * support, so that they can be upgraded one by one. What they negotiate is called a `Feature`,
- * because a `Capability` of the package `spillway` is a worker.
+ * The members of a group agree on the best format that all of them support, so that they can be
+ * upgraded one by one. What they negotiate is called a {@link Feature}, because a `Capability` of
+ * the package `spillway` is a worker.
+ * @module spillway/capabilities
  */
 export {
+  type AdDecodeError,
   type AdDecodeResult,
   type CapabilityAd,
   type CapabilityAdEntry,

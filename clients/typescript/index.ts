@@ -1,6 +1,8 @@
 /**
- * The package `spillway`. A Demand sends items and gets their outcomes. A Capability does the work.
- * Both use the sidecar of `SPILLWAY_SOCKET`, unless `CML.Config` says otherwise.
+ * A {@link Demand} adds items (jobs) to a queue and gets their outcomes. A {@link Capability} is a
+ * worker, which does them. A {@link SessionCacheManager} stores sessions. All three use the sidecar
+ * of `SPILLWAY_SOCKET`, unless `CML.Config` says otherwise.
+ * @module spillway
  */
 import "./check-node.ts";
 export { busy } from "../../sidecar/sessions/table/index.ts";
@@ -38,7 +40,10 @@ export type {
   WorkItemOptions,
 } from "./work/item-options.ts";
 export type { SqlClient, TransactionItemOptions } from "./work/sql-add.ts";
-export type { DemandOptions, DemandSettingsOptions } from "./work/demand-options.ts";
+export type { DemandOptions, DemandSettingsOptions, Optional } from "./work/demand-options.ts";
+export type { DemandSettings } from "../../resources/settings/index.ts";
+export type { MessageInput } from "../../sidecar/contract/message-codec.ts";
+export type { Refusal } from "./work/item-error.ts";
 export type {
   BatchResult,
   BatchStatus,
@@ -66,7 +71,7 @@ export type { SessionEntry, SessionVersion } from "./sessions/session-cache-mana
 export type { SessionEvent, SessionListener, SessionSubject } from "./sessions/session-events.ts";
 export type { TierSessionEvent, TierSessionListener } from "./sessions/tier-events.ts";
 export type { RelayOptions } from "./sessions/relay-node.ts";
-export type { LruOptions, SessionCacheOptions } from "./sessions/session-options.ts";
+export type { LruOptions, SessionCacheOptions, TierPlace } from "./sessions/session-options.ts";
 export type { ListOptions, SetOptions } from "./sessions/set-options.ts";
 export type {
   SearchOptions,

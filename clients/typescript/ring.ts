@@ -1,7 +1,8 @@
 /**
- * `spillway/ring`: a replicated key-value store inside your program. Each value is on three
- * members, and reads and writes are linearizable. **Every value expires.** It is the code that
- * relief pods run: each process is a relief node and a front of one SessionTier.
+ * A replicated key-value store inside your program. Each value is on three members, and reads and
+ * writes are linearizable. **Every value expires.** It is the code that relief pods run: each
+ * process is a relief node and a front of one SessionTier.
+ * @module spillway/ring
  */
 import "./check-node.ts";
 import { resolve } from "node:path";

@@ -1,6 +1,6 @@
 import { brandError } from "./error-brand.ts";
 
-/** Why the SDK refused. A closed list. */
+/** The `code` of an {@link SdkError}. */
 export type SdkErrorCode =
   /** An option is unknown, missing or out of range. The message names it. */
   | "INVALID_OPTION"
@@ -49,7 +49,17 @@ export type SdkErrorCode =
   /** In `spillway/testing`, the work of one moment of the clock has not ended in time. */
   | "TEST_TIMEOUT";
 
-/** The error of a wrong program, and of sessions. Match on `code`. Items have `ItemError`. */
+/**
+ * The SDK throws this for a mistake in the program, such as an invalid option, and for every error
+ * of sessions. Match on `code`. The errors of items are {@link ItemError}s.
+ * @example
+ * try {
+ *   await sessions.get(id);
+ * } catch (error) {
+ *   if (!(error instanceof SdkError && error.code === "SESSIONS_AWAY")) throw error;
+ *   console.log("The session may exist. Respond with 503, and do not sign the user out.");
+ * }
+ */
 export class SdkError extends Error {
   override readonly name = "SdkError";
   readonly code: SdkErrorCode;

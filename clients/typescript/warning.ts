@@ -1,7 +1,7 @@
 /** Warnings: problems that a program should know of, although none of its calls has failed. */
 import { errorChain, formatStacks } from "./error-chain.ts";
 
-/** Kinds of warning. A closed list. */
+/** The `code` of an {@link SdkWarning}. */
 export type WarningCode =
   /** The development mode is on, so identities are not checked. */
   | "NO_CA_MODE"

@@ -26,7 +26,7 @@
  * Source: S. Kulkarni et al., "Logical Physical Clocks", 2014.
  */
 
-/** An HLC timestamp. Both words are read as unsigned. */
+/** An HLC timestamp. Both words are read as unsigned. @inline */
 export interface Stamp {
   readonly low: number;
   readonly high: number;

@@ -30,7 +30,7 @@ export interface SpillwayStoreOptions<Data> {
   readonly compareAndSet?: boolean;
 }
 
-/** Called once, with an error or with nothing. */
+/** The callback of a store. It is called once, with an error or with nothing. */
 export type Done = (error?: unknown) => void;
 
 /** A framework may keep a session's id when it regenerates it, and count generations instead. */

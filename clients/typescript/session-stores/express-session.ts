@@ -1,16 +1,24 @@
 /**
- * `spillway/express-session`: a store for express-session, which the program must install itself.
+ * A store for express-session, which the program must install itself.
+ * @module spillway/express-session
  */
 import { type SessionData, Store } from "express-session";
 import { CallbackStore, type Done, type SpillwayStoreOptions } from "./callback-store.ts";
 
-export type { SpillwayStoreOptions } from "./callback-store.ts";
+export type { Done, SpillwayStoreOptions };
 
 type Request = Parameters<Store["regenerate"]>[0];
 
 /**
  * Stores the sessions of express-session in a table that all processes of the pod share. The
  * optional methods `all`, `length` and `clear` are not supported.
+ * @example
+ * import express from "express";
+ * import session from "express-session";
+ * import { SpillwayStore } from "spillway/express-session";
+ *
+ * const store = new SpillwayStore({ sessions });
+ * express().use(session({ store, secret, resave: false, saveUninitialized: false }));
  */
 export class SpillwayStore extends Store {
   readonly #store: CallbackStore<SessionData>;

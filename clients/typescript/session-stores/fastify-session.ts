@@ -1,11 +1,12 @@
 /**
- * `spillway/fastify-session`: a store for @fastify/session. It imports only that package's types.
+ * A store for `@fastify/session`, which the program must install itself.
+ * @module spillway/fastify-session
  */
 import type { SessionStore } from "@fastify/session";
 import { SdkError } from "../index.ts";
-import { CallbackStore, type Done } from "./callback-store.ts";
+import { CallbackStore, type Done, type SpillwayStoreOptions } from "./callback-store.ts";
 
-export type { SpillwayStoreOptions } from "./callback-store.ts";
+export type { Done, SpillwayStoreOptions };
 
 type Session = Parameters<SessionStore["set"]>[1];
 
@@ -28,10 +29,23 @@ function predecessorOf(session: object): { readonly session: unknown } | undefin
 }
 
 /**
- * Stores the sessions of @fastify/session in a table that all processes of the pod share. A
+ * Stores the sessions of `@fastify/session` in a table that all processes of the pod share. A
  * session's id there is its `sessionStoreId`.
+ * @example
+ * import cookie from "@fastify/cookie";
+ * import session from "@fastify/session";
+ * import fastify from "fastify";
+ * import { SpillwayStore } from "spillway/fastify-session";
+ *
+ * const store = new SpillwayStore({ sessions });
+ * await fastify().register(cookie).register(session, { store, secret });
  */
 export class SpillwayStore extends CallbackStore<Session> implements SessionStore {
+  /** @throws {SdkError} `INVALID_OPTION`. */
+  constructor(options: SpillwayStoreOptions<Session>) {
+    super(options);
+  }
+
   /**
    * Saves a session that is stored already. The callback gets an error with the code `ENOENT` if it
    * has ended, or another request has regenerated it. So does a regeneration, if the session has

@@ -79,6 +79,9 @@ type OnArguments =
 /**
  * Keeps sessions in shared memory, so that every process of a pod can read and write them. Ids and
  * tags have 1 to 255 bytes. Values are strings or bytes. Errors are `SdkError`s.
+ * @example
+ * const sessions = new SessionCacheManager({ sidecar: { tier: "sessions" } });
+ * await sessions.set(id, JSON.stringify({ user: "ann" }));
  */
 export class SessionCacheManager {
   /**
@@ -141,7 +144,13 @@ export class SessionCacheManager {
     return this.#sessions === undefined ? this.#notOpen() : this.#sessions.getLocal(id, view);
   }
 
-  /** Reads a session. */
+  /**
+   * Reads a session.
+   * @returns undefined if there is no such session, or it has ended.
+   * @example
+   * const value = await sessions.get(id);
+   * const session = value && JSON.parse(value.toString());
+   */
   async get(id: string): Promise<Buffer | undefined> {
     return (await this.getEntry(id))?.value;
   }
@@ -151,7 +160,11 @@ export class SessionCacheManager {
     return this.#call((sessions) => sessions.get(id));
   }
 
-  /** Writes a session. An existing one with the same id is replaced. */
+  /**
+   * Writes a session. An existing one with the same id is replaced.
+   * @example
+   * await sessions.set(id, JSON.stringify({ user: "ann" }), { tags: ["user:ann"] });
+   */
   async set(
     id: string,
     value: Uint8Array | string,
@@ -193,6 +206,8 @@ export class SessionCacheManager {
    * @param change gets the current value and returns the new one, or undefined to change nothing.
    *   It is called again if others have changed the session.
    * @returns the value after the change.
+   * @example
+   * await sessions.update(id, (visits) => String(Number(visits?.toString() ?? 0) + 1));
    */
   async update(
     id: string,
@@ -237,6 +252,8 @@ export class SessionCacheManager {
   /**
    * Lists all sessions with a tag, for example those of one user. If pods share their sessions, it
    * lists those of every pod, otherwise those of this pod.
+   * @example
+   * const devices = await sessions.list({ tag: "user:ann" });
    */
   async list(options: ListOptions): Promise<ListedSession[]> {
     const { tag, values: withValues } = checkListOptions(options);
@@ -269,6 +286,8 @@ export class SessionCacheManager {
   /**
    * Revokes one session, or all current sessions with a tag. The id of a revoked session cannot be
    * used again until the session would have ended.
+   * @example
+   * await sessions.revoke({ tag: "user:ann" }); // This signs Ann out on every device.
    */
   async revoke(sessions: SessionsToRevoke): Promise<RevokedSessions> {
     const which = checkRevokeSelector(sessions);

@@ -10,7 +10,7 @@ import { maxDurationMs } from "../../../runtime/duration.ts";
 import type { SharedTableOptions } from "../../../sidecar/sessions/shm/index.ts";
 import { SdkError } from "../sdk-error.ts";
 
-/** A tier of a sidecar. */
+/** Names a SessionTier, and the sidecar that serves it. */
 export interface TierPlace {
   /** The sidecar's unix socket. */
   readonly socketPath: string;
@@ -63,7 +63,7 @@ export interface SessionCacheOptions {
   readonly waitMs?: number;
 }
 
-/** The older form of the options. */
+/** The older form of {@link SessionCacheOptions}. New programs do not need it. */
 export interface LruOptions {
   /** Create the table, like `create`. */
   readonly manage_section?: boolean;

@@ -1,4 +1,7 @@
-/** `spillway/testing`: the real engine in a test's own process, on a clock that the test moves. */
+/**
+ * Runs the real engine in a test's own process, on a clock that the test moves.
+ * @module spillway/testing
+ */
 import { thisProgram, Program } from "../program.ts";
 import { checkOptions } from "../option-types.ts";
 import { SdkError } from "../sdk-error.ts";
@@ -7,6 +10,7 @@ import type { AnyRequest } from "../work/kinds.ts";
 import { TestRuntime } from "./test-runtime.ts";
 import type { AddedItem, PlannedCrash, TestOptions } from "./test-values.ts";
 
+export type { SessionTierSettings } from "../../../resources/settings/index.ts";
 export type { AddedItem, PlannedCrash, TestOptions };
 
 const maxAdvanceMs = 366 * 86_400_000;
@@ -18,6 +22,15 @@ const environmentKey: unique symbol = Symbol.for("spillway.testEnvironment");
  * Makes every Demand, Capability and SessionCacheManager of this process use one test environment,
  * whatever `CML.Config` says. Each call returns the same environment.
  * @throws {SdkError} `CONFIG_IN_USE` if the application has already started without it.
+ * @example
+ * import { useTestEnvironment } from "spillway/testing";
+ *
+ * const spillway = useTestEnvironment();
+ * await spillway.reset(); // Call this before each test.
+ * await mails.add({ to: "ann@example.com" }, { delayMs: 60_000 });
+ * await spillway.advance(60_000);
+ * const [mail] = await spillway.added(mails);
+ * console.log(mail?.outcome);
  */
 export function useTestEnvironment(): TestEnvironment {
   const holder: object & { [environmentKey]?: TestEnvironment } = thisProgram;
@@ -27,6 +40,14 @@ export function useTestEnvironment(): TestEnvironment {
 /**
  * Queues, sessions and a clock that no other environment shares. Workers take items only during
  * `runDue` and `advance`, and while somebody waits for an outcome. It needs no closing.
+ * @example
+ * import { TestEnvironment } from "spillway/testing";
+ *
+ * const spillway = new TestEnvironment();
+ * const mails = spillway.run(() => new Demand<Mail>("mails"));
+ * spillway.run(() => new Capability("mails", send));
+ * await mails.add({ to: "ann@example.com" });
+ * await spillway.runDue();
  */
 export class TestEnvironment {
   readonly #program: Program;

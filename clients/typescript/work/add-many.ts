@@ -25,6 +25,13 @@ export interface AcceptedAdd<Res> {
  * `addMany` has stopped. Each request that it has read is in exactly one of the three lists. `code`
  * is that of the first failure, or `ITERATION_FAILED` if the program's iterable or function threw
  * `cause`. The lists are getters, so that a logged error shows no requests.
+ * @example
+ * try {
+ *   await mails.addMany([{ to: "ann@example.com" }, { to: "bob@example.com" }]);
+ * } catch (error) {
+ *   if (!(error instanceof AddManyError)) throw error;
+ *   console.log(error.added.length, error.refused.length, error.unknown.length);
+ * }
  */
 export class AddManyError<Req = unknown, Res = unknown> extends ItemError {
   override readonly name = "AddManyError";

@@ -74,6 +74,13 @@ export interface WorkContext {
    * Saves how far a loop has got, and resolves when the queue has it.
    * @param cursor any JSON value. With the results of all steps it may have 64 KiB.
    * @throws {InterruptedError} if the attempt is over. A closing worker ends it after the save.
+   * @example
+   * new Capability("imports", async (_request, job) => {
+   *   for (let page = Number(job.cursor ?? 0); page < 100; page += 1) {
+   *     await importPage(page);
+   *     await job.save(page + 1);
+   *   }
+   * });
    */
   readonly save: (cursor: unknown) => Promise<void>;
   /**
@@ -85,6 +92,11 @@ export interface WorkContext {
    *   because those wait for it.
    * @throws {InterruptedError} if the attempt is over. An invalid name or result makes the item
    *   dead. An error of `work` is thrown as it is.
+   * @example
+   * new Capability("welcome", async (mail: Mail, job) => {
+   *   const receipt = await job.step("send", () => send(mail)); // A retry does not send it again.
+   *   await job.step("record", () => record(receipt));
+   * });
    */
   readonly step: <Result>(
     name: string,
@@ -96,6 +108,11 @@ export interface WorkContext {
    * @param name as for a step.
    * @param durationMs 0 to 366 days, from the first call.
    * @throws {InterruptedError} to end the attempt.
+   * @example
+   * new Capability("reminders", async (mail: Mail, job) => {
+   *   await job.sleep("one day", 24 * 3_600_000);
+   *   await send(mail);
+   * });
    */
   readonly sleep: (name: string, durationMs: number) => Promise<void>;
   /**
@@ -104,13 +121,18 @@ export interface WorkContext {
    * @throws {InterruptedError} to end the attempt. A page that can never fit makes the item dead.
    * @throws {RejectError} `BATCH_LOST` if the queue of the Demand has lost the batch.
    * @throws {ItemError} for example `UNKNOWN_DEMAND`, which fails the attempt.
+   * @example
+   * new Capability("newsletters", async (addresses: string[], job) => {
+   *   const counts = await job.batch("send", mails, addresses.map((to) => ({ to })));
+   *   console.log(counts.done, counts.dead);
+   * });
    */
   readonly batch: BatchFunction;
 }
 
 /**
- * See `WorkContext.batch`. The name is as for a step. The options are those of every item, or a
- * function that returns those of one.
+ * See {@link WorkContext.batch}. The name is as for a step. The options are those of every item,
+ * or a function that returns those of one.
  */
 export interface BatchFunction {
   <Functions, Kind extends KindName<Functions>, Given, Cursor = number>(

@@ -49,7 +49,8 @@ const realTime: StepsEnvironment = { nowEpochMs: () => Date.now() };
  * A worker: it does the items of every Demand with the same contract. It starts at once, and keeps
  * the process alive until it is closed.
  * @example
- * new Capability("mails", async (mail: Mail) => send(mail));
+ * const worker = new Capability("mails", async (mail: Mail) => send(mail), { concurrency: 10 });
+ * process.once("SIGTERM", () => void worker.close());
  */
 export class Capability<Req = unknown, Res = unknown> {
   /** The name, as in manifests and in `spillway status`. */

@@ -8,7 +8,7 @@ import type { ContractOptions } from "./contract-options.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { SdkWarning } from "../warning.ts";
 
-/** Settings that a program may leave out. */
+/** Makes every field of some settings optional, at every depth. */
 export type Optional<T> = {
   readonly [K in keyof T]?: NonNullable<T[K]> extends object ? Optional<NonNullable<T[K]>> : T[K];
 };

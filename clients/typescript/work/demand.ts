@@ -76,8 +76,10 @@ const maxHandledKeyed = 10_000;
 type Ended = OutcomeMessage | Refusal;
 
 /**
- * A queue, as a producer sees it: its items wait until a worker takes them. A Demand connects at
- * its first use, and keeps the process alive only while the program waits for it.
+ * A queue, as a producer sees it: its items (jobs) wait until a worker takes them. A Demand
+ * connects at its first use, and keeps the process alive only while the program waits for it.
+ * @typeParam Req the type of a request, or {@link Kinds} for several sorts of item.
+ * @typeParam Res the type of a result.
  * @example
  * const mails = new Demand<Mail>("mails");
  * await mails.add({ to: "ann@example.com" });
@@ -132,13 +134,16 @@ export class Demand<Req = unknown, Res = unknown> {
     options: KindOptions<Kind>,
   ): Promise<ItemHandle<KindResult<Functions[Kind]>>>;
   /**
-   * Adds an item, and resolves when the queue has it, as durably as its Demand asks. Items are
-   * added in the order of the calls.
+   * Adds an item, and resolves when the queue has stored it as the Demand's `durability` requires.
+   * Items are added in the order of the calls.
    * @param request any value that `JSON.stringify` takes. In a protobuf contract, a message or a
    *   plain object with its fields.
    * @throws {ItemError} for example `QUEUE_FULL` or `INVALID_PAYLOAD`, or `SIDECAR_UNREACHABLE`
    *   after 60 s without a sidecar.
    * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
+   * @example
+   * const job = await mails.add({ to: "ann@example.com" }, { delayMs: 60_000 });
+   * console.log(job.id);
    */
   add(request: MessageInput<Req>, options?: WorkItemOptions): Promise<ItemHandle<Res>>;
   async add(request: MessageInput<Req>, options: WorkItemOptions = {}): Promise<ItemHandle<Res>> {
@@ -209,6 +214,9 @@ export class Demand<Req = unknown, Res = unknown> {
    * Adds an item and waits for its result. It saves the round trip of a later `result`. If the
    * signal aborts before the queue has accepted the item, the item is cancelled.
    * @throws {ItemError} what `add` and `result` throw.
+   * @example
+   * const signal = AbortSignal.timeout(30_000);
+   * const receipt = await mails.addAndWait({ to: "ann@example.com" }, { signal });
    */
   addAndWait(request: MessageInput<Req>, options?: WorkItemOptions & ResultOptions): Promise<Res>;
   async addAndWait(
@@ -243,6 +251,9 @@ export class Demand<Req = unknown, Res = unknown> {
    * @param options for every item, or a function that returns those of one.
    * @throws {AddManyError} which says what was added, what was refused and what is unknown.
    * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
+   * @example
+   * const requests = [{ to: "ann@example.com" }, { to: "bob@example.com" }];
+   * const jobs = await mails.addMany(requests, ({ to }) => ({ idempotencyKey: `welcome:${to}` }));
    */
   addMany(
     requests: Iterable<MessageInput<Req>> | AsyncIterable<MessageInput<Req>>,
@@ -292,6 +303,9 @@ export class Demand<Req = unknown, Res = unknown> {
    * Reads an item, whichever pod has added it. It does not wait for the outcome.
    * @returns undefined if the id is unknown, or the item's outcome is no longer retained.
    * @throws {ItemError} for example `QUEUE_AWAY`.
+   * @example
+   * const status = await mails.lookup(id);
+   * console.log(status?.state ?? "unknown");
    */
   lookup(id: string): Promise<ItemStatus<Res, AnyRequest<Req>> | undefined>;
   lookup(id: string): Promise<ItemStatus<Res> | undefined> {
@@ -300,9 +314,11 @@ export class Demand<Req = unknown, Res = unknown> {
 
   /**
    * Reads a page of the items that match a filter, the oldest first. With the durability Memory or
-   * Disk, this and the following calls cover only the queue of this pod.
+   * Disk, this call, `counts`, `pause` and the changes by a filter cover only this pod's queue.
    * @throws {ItemError} for example `INVALID_ARGUMENT` or `QUEUE_AWAY`.
    * @throws {SdkError} `INVALID_OPTION` for an unknown field, a wrong type, or empty `ids`.
+   * @example
+   * const { items } = await mails.list({ state: "dead" }, { limit: 20 });
    */
   list(filter?: ItemFilter, options?: ListItemsOptions): Promise<ItemPage<Res, AnyRequest<Req>>>;
   list(filter: ItemFilter = {}, options: ListItemsOptions = {}): Promise<ItemPage<Res>> {
@@ -327,14 +343,17 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   /**
-   * Runs the dead items of a filter again, from their checkpoints. With the state `delayed`, it
-   * runs the items that wait for a retry now. Otherwise it is like `cancelMany`.
+   * Runs the dead items that match a filter again, with the steps that they have saved. With the
+   * state `delayed`, it starts the items that wait for a retry. It works in slices and throws like
+   * {@link cancelMany}.
+   * @example
+   * const { changed } = await mails.redriveMany({ state: "dead" });
    */
   async redriveMany(filter: ItemFilter, options: RedriveOptions = {}): Promise<RedriveResult> {
     return this.#track(this.#admin.change("redrive", filter, options));
   }
 
-  /** Deletes the dead items of a filter. Otherwise it is like `cancelMany`. */
+  /** Deletes the dead items that match a filter. It works and throws like {@link cancelMany}. */
   async discardMany(filter: ItemFilter, options: BulkOptions = {}): Promise<BulkResult> {
     const { changed } = await this.#track(this.#admin.change("discard", filter, options));
     return { changed };

@@ -2,13 +2,22 @@
 import { brandError } from "../error-brand.ts";
 import type { ApplicationError, Outcome, SystemError } from "./outcome.ts";
 
-/** Why a call has ended without a ticket or an outcome. */
+/** The fields of an {@link ItemError}: why a call has ended without a ticket or an outcome. */
 export interface Refusal extends SystemError {
   readonly mayBeAdded?: boolean;
   readonly retryAfterMs?: number;
 }
 
-/** An item was refused, has ended without a result, or cannot be reached. Match on `code`. */
+/**
+ * An item was refused, has ended without a result, or cannot be reached. Match on `code`.
+ * @example
+ * try {
+ *   await mails.add({ to: "ann@example.com" });
+ * } catch (error) {
+ *   if (!(error instanceof ItemError && error.code === "QUEUE_FULL")) throw error;
+ *   console.log("The queue is full. Try again later.");
+ * }
+ */
 export class ItemError extends Error {
   override readonly name: string = "ItemError";
   /** For example `QUEUE_FULL`, `CANCELLED` or `QUEUE_AWAY`. docs/reference/errors.md lists them. */
@@ -33,7 +42,16 @@ export class ItemError extends Error {
   }
 }
 
-/** The worker has rejected the item, or its last attempt has failed. `code` is the worker's. */
+/**
+ * The worker has rejected the item, or its last attempt has failed. `code` is the worker's.
+ * @example
+ * try {
+ *   await mails.addAndWait({ to: "nobody" });
+ * } catch (error) {
+ *   if (!(error instanceof WorkerError)) throw error;
+ *   console.log(error.code, error.details);
+ * }
+ */
 export class WorkerError extends ItemError {
   override readonly name = "WorkerError";
   /** True if all attempts failed, false if the worker rejected the item. */

@@ -19,6 +19,11 @@ export interface WorkErrorOptions extends ErrorOptions {
 /**
  * Throw this if the work can never succeed. The item is given up at once, and the producer gets the
  * error.
+ * @example
+ * new Capability("mails", async (mail: Mail) => {
+ *   if (!mail.to.includes("@")) throw new RejectError("BAD_ADDRESS", "The address has no @.");
+ *   return send(mail);
+ * });
  */
 export class RejectError extends Error {
   override readonly name = "RejectError";
@@ -40,7 +45,14 @@ export class RejectError extends Error {
   }
 }
 
-/** Throw this if the work failed but may succeed later. You can set a code, details and a delay. */
+/**
+ * Throw this if the work failed but may succeed later. You can set a code, details and a delay.
+ * @example
+ * new Capability("webhooks", async (url: string) => {
+ *   const { status } = await fetch(url, { method: "POST" });
+ *   if (status === 503) throw new RetryableError("BUSY", "It is busy.", { delayMs: 5_000 });
+ * });
+ */
 export class RetryableError extends Error {
   override readonly name = "RetryableError";
   readonly code: string;

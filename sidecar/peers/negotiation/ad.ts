@@ -9,7 +9,10 @@
  */
 import { FeatureError } from "./feature.ts";
 
-/** An advertised feature: its name and its encoded values, from least to most preferred. */
+/**
+ * An advertised feature: its name and its encoded values, from least to most preferred.
+ * @inline
+ */
 export interface FeatureAdEntry {
   /** 1 to 256 ASCII characters. */
   readonly name: string;
@@ -17,7 +20,7 @@ export interface FeatureAdEntry {
   readonly values: readonly Uint8Array[];
 }
 
-/** An advertisement: the features that a node supports. */
+/** An advertisement: the features that a node supports. @inline */
 export interface FeatureAd {
   /** At most 1,024. */
   readonly entries: readonly FeatureAdEntry[];

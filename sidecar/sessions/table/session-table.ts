@@ -26,7 +26,8 @@ import type { TableKey } from "./table-key.ts";
 import type { TableMemory } from "./table-memory.ts";
 
 /**
- * A paused process holds a lock that is needed, or a write met a frozen table. This is not a miss.
+ * A call such as `getLocal` returns this if it cannot answer now, for example because a paused
+ * process holds a lock, or a write met a frozen table. The session may exist, so try again.
  */
 export const busy = Symbol.for("spillway.busy");
 /** The stored entry does not have the expected version. */

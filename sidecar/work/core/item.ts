@@ -28,6 +28,12 @@ export const itemStates = [
   "expired",
 ] as const;
 
+/**
+ * The state of an item. It waits for a worker (`ready`), runs (`leased`), or waits for its time
+ * (`delayed`). It ends with a result (`done`), is given up (`dead`), is `cancelled`, or passes its
+ * deadline (`expired`).
+ * @useDeclaredType
+ */
 export type ItemState = (typeof itemStates)[number];
 
 /** The codes of outcomes that the queue produces itself. */

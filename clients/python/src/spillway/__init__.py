@@ -1,8 +1,9 @@
 """Producers and workers for Spillway.
 
-A producer adds items to a `Demand` or an `AsyncDemand`. A `Worker` runs a function for each item.
-Both talk only to the sidecar of their program, whose socket is in `SPILLWAY_SOCKET`. Warnings go
-to the logger `spillway`.
+A producer adds items (jobs) to a `Demand` or an `AsyncDemand`. A `Worker` runs a function for each
+item, and that function finds steps, sleeps and batches in its `Attempt`. Producers and workers talk
+only to the sidecar of their program, whose socket is in `SPILLWAY_SOCKET`. Warnings go to the
+logger "spillway". `spillway.testing` runs both without a sidecar.
 """
 
 from spillway._add_options import AddOptions
@@ -36,7 +37,8 @@ from spillway._items import (
     Outcome,
     RedriveResult,
 )
-from spillway._worker import Worker
+from spillway._sql import Connection
+from spillway._worker import CapabilityDecorator, Worker
 
 __all__ = [
     "AcceptedAdd",
@@ -48,6 +50,8 @@ __all__ = [
     "BatchResult",
     "BatchStatus",
     "BulkResult",
+    "CapabilityDecorator",
+    "Connection",
     "Contract",
     "Demand",
     "FailedAdd",

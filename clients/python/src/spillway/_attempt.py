@@ -70,6 +70,7 @@ class Attempt:
     """
 
     def __init__(self, stream: _Host, item: pb.Item, handler: Handler) -> None:
+        """Only the worker makes an attempt. @private."""
         self.ticket = item.ticket
         self.kind = item.kind or None
         self.batch_id = item.batch or None
@@ -116,6 +117,14 @@ class Attempt:
     def step(self, name: str, function: Callable[[str], _T]) -> _T:
         """Returns the saved result of this step, or calls the function and saves its result.
 
+        ```python
+        @worker.capability("welcome")
+        def welcome(mail):
+            job = spillway.current_attempt()
+            receipt = job.step("send", lambda key: send(mail))  # A retry does not send it again.
+            print(receipt)
+        ```
+
         Args:
             name: Finds the result in later attempts.
             function: It runs at least once, and gets a key that is the same in every attempt, to
@@ -137,6 +146,13 @@ class Attempt:
 
         Until then it waits for the running steps, and raises `Interrupted`. The item frees its
         slot, no attempt is counted, and the function later runs again from its beginning.
+
+        ```python
+        @worker.capability("reminders")
+        def remind(mail):
+            spillway.current_attempt().sleep("one day", 24 * 3600)
+            send(mail)
+        ```
         """
         self._run(self._own_steps().sleep(name, seconds))
 
@@ -154,6 +170,14 @@ class Attempt:
         **options: Unpack[AddOptions],
     ) -> BatchResult:
         """Adds items, each exactly once, and sleeps like `sleep` until all have ended.
+
+        ```python
+        @worker.capability("newsletters")
+        def send_newsletter(request):
+            requests = [{"to": "ann@example.com"}, {"to": "bob@example.com"}]
+            counts = spillway.current_attempt().batch("send", mails, requests)
+            print(counts.done, counts.dead)
+        ```
 
         Args:
             name: Finds the batch in later attempts.

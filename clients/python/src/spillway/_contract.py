@@ -32,6 +32,7 @@ class Contract(Generic[Request, Result]):
     """The types of requests and results. Use `JsonContract` or `ProtobufContract`."""
 
     description: pb.Contract
+    """The contract as the sidecar gets it. @private."""
     encode_request: Callable[[Request], bytes]
     decode_request: Callable[[bytes], Request]
     encode_result: Callable[[Result], bytes]

@@ -41,6 +41,7 @@ class _Ticket(Generic[Result]):
         id: str,
         entry: Entry | None = None,
     ) -> None:
+        """Only a Demand makes a ticket. @private."""
         self._demand, self._own_producer, self._id = demand, producer, id
         self._entry = entry if entry and entry.is_watched else None
 
@@ -79,7 +80,7 @@ class _Ticket(Generic[Result]):
 
 
 class Ticket(_Ticket[Result]):
-    """An item that the queue has accepted. Nobody watches it until you ask for its outcome."""
+    """An item that the queue has accepted. You need not wait for it, and may drop the ticket."""
 
     def result(self, timeout: float | None = None) -> Result:
         """Waits for the result, for at most `timeout` seconds.
@@ -358,13 +359,26 @@ class _Demand(Generic[Request, Result]):
 
 
 class Demand(_Demand[Request, Result]):
-    """Adds items from plain code. Create one for each Demand, and share it between threads."""
+    """A queue, as a producer sees it: its items (jobs) wait until a worker takes them.
+
+    Create one for each queue, and share it between threads. In asyncio, use `AsyncDemand`.
+
+    ```python
+    mails = spillway.Demand("mails")
+    mails.add({"to": "ann@example.com"})
+    ```
+    """
 
     def add(self, request: Request, **options: Unpack[AddOptions]) -> Ticket[Result]:
-        """Adds an item, and returns when the queue has it, as durably as its Demand asks.
+        """Adds an item, and returns when the queue has stored it as the `durability` requires.
 
         If the call is interrupted, the item is cancelled. But one that was sent with an
         `idempotency_key` or a `unique_key` continues, because other adds may share it.
+
+        ```python
+        ticket = mails.add({"to": "ann@example.com"}, delay_seconds=60)
+        print(ticket.id)
+        ```
 
         Raises:
             SpillwayError: For example `QUEUE_FULL`, `INVALID_PAYLOAD` or `CONTRACT_MISMATCH`, or
@@ -405,6 +419,10 @@ class Demand(_Demand[Request, Result]):
     ) -> Result:
         """Adds an item and returns its result. It raises what `add` and `Ticket.result` raise.
 
+        ```python
+        receipt = mails.add_and_wait({"to": "ann@example.com"}, timeout=30)
+        ```
+
         Raises:
             TimeoutError: `timeout` seconds have passed. If the queue had accepted the item by
                 then, it continues. Otherwise it is treated as that of an interrupted `add`.
@@ -429,6 +447,11 @@ class Demand(_Demand[Request, Result]):
         It is several times faster than a loop of `add`, because the items travel together. It is
         not a transaction: the queue accepts or refuses each item separately. If the call is
         interrupted, the accepted items continue, and those in flight are treated as by `add`.
+
+        ```python
+        requests = [{"to": "ann@example.com"}, {"to": "bob@example.com"}]
+        tickets = mails.add_many(requests, each=lambda mail: {"idempotency_key": mail["to"]})
+        ```
 
         Args:
             requests: Any iterable. It is read at most 1,000 items or 8 MiB ahead of the queue.
@@ -466,6 +489,11 @@ class Demand(_Demand[Request, Result]):
 
     def lookup(self, id: str) -> ItemStatus[Request, Result] | None:
         """Reads an item of this Demand, whichever process or pod has added it, without waiting.
+
+        ```python
+        status = mails.lookup(ticket.id)
+        print("unknown" if status is None else status.state)
+        ```
 
         Returns:
             None if the ticket is unknown, or its outcome is no longer retained.
@@ -573,7 +601,20 @@ class Demand(_Demand[Request, Result]):
 
 
 class AsyncDemand(_Demand[Request, Result]):
-    """Adds items from asyncio. It is not bound to one event loop."""
+    """A `Demand` for asyncio. It is not bound to one event loop.
+
+    ```python
+    import asyncio
+
+    mails = spillway.AsyncDemand("mails")
+
+    async def main():
+        ticket = await mails.add({"to": "ann@example.com"})
+        print(await ticket.result())
+
+    asyncio.run(main())
+    ```
+    """
 
     async def add(self, request: Request, **options: Unpack[AddOptions]) -> AsyncTicket[Result]:
         """Adds an item like `Demand.add`. Cancelling this call interrupts it."""

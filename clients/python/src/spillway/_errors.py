@@ -30,6 +30,13 @@ class _CodedError(Exception):
 class SpillwayError(_CodedError):
     """An item was refused, or ended without a result.
 
+    ```python
+    try:
+        mails.add({"to": "ann@example.com"})
+    except spillway.SpillwayError as error:
+        print(error.code, error.may_be_added)
+    ```
+
     Attributes:
         code: A code of docs/reference/errors.md, such as `QUEUE_FULL` or `CANCELLED`. Compare this.
         message: What has happened and what to do, for a person.
@@ -44,6 +51,13 @@ class SpillwayError(_CodedError):
 
 class WorkerError(SpillwayError):
     """The worker rejected the item, or its last attempt failed. `code` is the worker's own.
+
+    ```python
+    try:
+        mails.add_and_wait({"to": "nobody"})
+    except spillway.WorkerError as error:
+        print(error.code, error.details)
+    ```
 
     Attributes:
         retryable: False if the worker rejected the item.
@@ -93,6 +107,14 @@ class AddManyError(SpillwayError):
 class RejectError(_CodedError):
     """Raise this in a worker if the work can never succeed. The item is given up at once.
 
+    ```python
+    @worker.capability("mails")
+    def send_mail(mail):
+        if "@" not in mail["to"]:
+            raise spillway.RejectError("BAD_ADDRESS", "The address has no @.")
+        return send(mail)
+    ```
+
     Args:
         code: Your own code, at most 64 characters, for example `NOT_AN_IMAGE`.
         message: A sentence for the producer, at most 4,096 characters.
@@ -106,6 +128,15 @@ class RejectError(_CodedError):
 
 class RetryableError(_CodedError):
     """Raise this in a worker if the work may succeed later. It takes what `RejectError` takes.
+
+    ```python
+    @worker.capability("mails")
+    def send_mail(mail):
+        try:
+            return send(mail)
+        except ConnectionError as error:
+            raise spillway.RetryableError("DOWN", "No mail server.", delay_seconds=5) from error
+    ```
 
     Args:
         delay_seconds: The time until the next attempt. Default: `retry.backoff` of the Demand.

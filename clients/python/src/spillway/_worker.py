@@ -432,8 +432,8 @@ _In = TypeVar("_In")
 _Out = TypeVar("_Out")
 
 
-class _Decorator(Protocol[_In, _Out]):
-    """Checks the types of a function against the contract, and returns it unchanged."""
+class CapabilityDecorator(Protocol[_In, _Out]):
+    """`Worker.capability` returns this. It registers a function, and returns it unchanged."""
 
     @overload
     def __call__(
@@ -447,6 +447,16 @@ class _Decorator(Protocol[_In, _Out]):
 
 class Worker:
     """Runs a function for each item of one or more Capabilities.
+
+    ```python
+    worker = spillway.Worker()
+
+    @worker.capability("mails", concurrency=10)
+    def send_mail(mail):
+        return send(mail)
+
+    worker.run()
+    ```
 
     Args:
         socket: The path of the sidecar's socket. Default: `SPILLWAY_SOCKET`.
@@ -483,7 +493,7 @@ class Worker:
         *,
         kind: str | None = None,
         concurrency: int | None = None,
-    ) -> _Decorator[Request, Result]:
+    ) -> CapabilityDecorator[Request, Result]:
         """Registers the decorated function, which takes a request and returns the result.
 
         An `async` function runs in tasks. Any other callable runs in threads, and the event loop

@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from typing import Any, Self, cast
 
 from spillway._attempt import Attempt
-from spillway._demand import _Demand
+from spillway._demand import AsyncDemand, Demand, _Demand
 from spillway._errors import RejectError, SpillwayError, check_seconds
 from spillway._flows import Flow, Wait, run, run_async
 from spillway._producer import Call, Entry, Producer
@@ -39,6 +39,18 @@ class PlannedCrash:
 
 class Environment:
     """Inside its `with` block, every Demand of this process adds to it, also in other threads.
+
+    ```python
+    from spillway.testing import Environment
+
+    worker = spillway.Worker()
+    worker.capability("mails")(send)
+
+    with Environment(worker) as environment:
+        spillway.Demand("mails").add({"to": "ann@example.com"})
+        environment.run()
+        assert [mail.state for mail in environment.added("mails")] == ["done"]
+    ```
 
     Args:
         workers: Their functions do the items of Demands with the same contract. `Worker.run` and
@@ -66,7 +78,7 @@ class Environment:
         """The time of the clock that sleeps and batches use. `time.time` is not changed."""
         return datetime.fromtimestamp(self._queues.now_epoch_ms / 1000, UTC)
 
-    def added(self, demand: _Demand[Any, Any] | str) -> list[AddedItem]:
+    def added(self, demand: Demand[Any, Any] | AsyncDemand[Any, Any] | str) -> list[AddedItem]:
         """Lists the items of a Demand, or of its name, in the order of their adds."""
         name = demand if isinstance(demand, str) else demand.name
         return [item for item in self._queues.items if item._demand.name == name]
