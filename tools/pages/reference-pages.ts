@@ -20,6 +20,7 @@ import { performancePage, performancePicture } from "./performance-page.ts";
 import { terminalPicture } from "./terminal-picture.ts";
 import { commandHelp, publicTypes } from "./public-surface.ts";
 import { refusedManifestsPage, resourcesPage } from "./resources-page.ts";
+import { runbooksPage } from "./runbooks-page.ts";
 import { whatCanBreakPage } from "./what-can-break-page.ts";
 
 /** One word of a closed list, with the sentence above it. */
@@ -284,6 +285,7 @@ export async function referencePages(): Promise<Record<string, string>> {
     "docs/background/performance.md": performancePage(made),
     "docs/reference/refused-manifests.md": refusedManifestsPage(made),
     "docs/reference/resources.md": resourcesPage(made),
+    "docs/runbooks/README.md": runbooksPage(made),
     "docs/operations/sizing.md": pageWithFigures("docs/operations/sizing.md"),
     "docs/operations/what-can-break.md": whatCanBreakPage(made),
     // What users rely on: a review shows each change of it.
