@@ -88,8 +88,11 @@ export function unverifiedPackages({ packages }: LockFile): string[] {
   return Object.keys(packages).filter((path) => path !== "" && !packages[path]?.integrity);
 }
 
-if (import.meta.main) {
-  const file = join(top, "package-lock.json");
+/** The lock files of the product and of the site. */
+export const lockFiles = ["package-lock.json", "site/package-lock.json"];
+
+function completeFile(name: string): void {
+  const file = join(top, name);
   const lock = JSON.parse(readFileSync(file, "utf8")) as LockFile;
   const missing = missingPackages(lock);
   const whole = missing.length > 0 ? completeLock(lock) : lock;
@@ -100,5 +103,7 @@ if (import.meta.main) {
     whole.packages[path] = { version: version ?? "", integrity, ...entry };
   }
   writeFileSync(file, `${JSON.stringify(whole, null, 2)}\n`);
-  process.stdout.write(`package-lock.json: ${missing.length} packages of other platforms added\n`);
+  process.stdout.write(`${name}: ${missing.length} packages of other platforms added\n`);
 }
+
+if (import.meta.main) lockFiles.forEach(completeFile);

@@ -34,6 +34,7 @@ jobs:
           - release
           - seeds
           - sessions
+          - site
           - stacks
           - tortures
           - upgrade

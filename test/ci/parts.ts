@@ -34,6 +34,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   pages: files("pages"),
   release: [getKubernetes, ...files("release")],
   sessions: files("sessions"),
+  site: files("site"),
   stacks: files("stacks"),
   work: files("work"),
   upgrade: files("upgrade"),

@@ -3,6 +3,8 @@
  */
 import { dirname, normalize } from "node:path";
 import { parseAllDocuments } from "yaml";
+import { listedIn } from "../../site/navigation.ts";
+import { indexPage } from "../../site/pages.ts";
 import type { Finding, SourceFile } from "./tree.ts";
 
 /** What a page may name. */
@@ -212,18 +214,20 @@ export function mapFindings(text: string, present: readonly string[]): Finding[]
   return [...missing, ...gone];
 }
 
-/** The index links to every page of docs/. One link into a folder stands for all its pages. */
-export function indexFindings(text: string, paths: readonly string[]): Finding[] {
-  const linked = new Set([...text.matchAll(/\]\(([^)#/]+)/g)].map((match) => match[1]));
-  const pages = paths.filter((path) => /^docs\/.*\.md$/.test(path) && path !== "docs/README.md");
-  const entries = new Set(pages.map((path) => path.split("/")[1]));
-  return [...entries]
-    .filter((entry) => !linked.has(entry))
-    .map((entry) => ({
-      path: "docs/README.md",
-      message: `index: ${entry} is missing`,
-      remedy: "link to it as a tutorial, a how-to guide, a reference or an explanation",
-    }));
+/**
+ * Every page of docs/ is in the site's navigation: in a list of docs/README.md, or in a README that
+ * such a list names.
+ */
+export function indexFindings(paths: readonly string[], textOf: Known["textOf"]): Finding[] {
+  const listed = new Set([indexPage]);
+  for (const page of listed) {
+    if (!page.endsWith("/README.md")) continue;
+    for (const { path } of listedIn(page, textOf(page) ?? "")) listed.add(path);
+  }
+  const remedy = "add a line `- [Title](path): purpose` to its section, or to its folder's README";
+  return paths
+    .filter((path) => /^docs\/.*\.md$/.test(path) && !listed.has(path))
+    .map((path) => ({ path: indexPage, message: `index: ${path} is missing`, remedy }));
 }
 
 /** A row of a table follows the table's header or another row: a blank line would end the table. */

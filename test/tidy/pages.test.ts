@@ -114,7 +114,7 @@ describe("documentation pages", () => {
   });
 
   test("are all in the index", () => {
-    expect(asLines(indexFindings(read("docs/README.md") ?? "", paths))).toEqual([]);
+    expect(asLines(indexFindings(paths, read))).toEqual([]);
   });
 
   test("name the place in the source that defines each limit", () => {
@@ -216,11 +216,16 @@ describe("the checks of documentation pages", () => {
     expect(mapFindings(page("| `sidecar/work` | |"), ["sidecar/work"])).toHaveLength(1);
   });
 
-  test("detect a page or a folder of pages that the index lacks", () => {
-    const present = ["docs/README.md", "docs/a.md", "docs/why/b.md", "docs/images/c.png", "d.md"];
-    expect(indexFindings("[a](a.md#top), [why](why)", present)).toEqual([]);
-    expect(indexFindings("a.md, [why](why/b.md)", present)).toHaveLength(1);
-    expect(indexFindings("[a](a.md)", present)).toHaveLength(1);
+  test("detect a page that the navigation lacks", () => {
+    const present = ["docs/README.md", "docs/jobs/a.md", "docs/why/README.md", "docs/why/b.md"];
+    const missing = (index: string, why: string): number => {
+      const textOf = (path: string) => (path === "docs/README.md" ? index : why);
+      return indexFindings([...present, "docs/images/c.png", "d.md"], textOf).length;
+    };
+    expect(missing("- [a](jobs/a.md): a\n- [why](why/README.md)", "| [b](b.md) |")).toBe(0);
+    expect(missing("- [a](jobs/a.md): a\n- [why](why/README.md)", "")).toBe(1);
+    expect(missing("See [a](jobs/a.md).\n- [why](why/README.md)", "- [b](b.md)")).toBe(1);
+    expect(missing("- [jobs](jobs)", "- [b](b.md)")).toBe(3);
   });
 
   test("detect a limit whose constant does not exist", () => {

@@ -18,8 +18,8 @@ const shipped = all.filter(({ path }) => shippedSource.test(path));
 const mayCast = (path: string): boolean =>
   /^sidecar\/(contract\/|work\/wire\/|sessions\/wire\/wire\.ts$)/.test(path) ||
   /\/(node-config|read-settings|demand-report|page\/client)\.ts$/.test(path);
-/** Programs that a config file of a tool must export by default. */
-const isConfig = (path: string): boolean => path.endsWith(".config.ts");
+/** A tool decides how its config file exports, and Rspress how its theme does. */
+const isConfig = (path: string): boolean => /\.config\.ts$|^site\/theme\//.test(path);
 
 function snippet(text: string, path = "sidecar/node/snippet.ts"): SourceFile {
   return { path, text };

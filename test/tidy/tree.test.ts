@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import {
   completeLock,
   type LockFile,
+  lockFiles,
   missingPackages,
   unverifiedPackages,
 } from "../../tools/complete-lock-file.ts";
@@ -53,8 +54,8 @@ describe("the repository", () => {
     expect(text).toMatch(/^ARG NODE_IMAGE=\S+@sha256:[0-9a-f]{64}$/m);
   });
 
-  test("locks the packages of every platform, as npm ci requires", () => {
-    const [file] = readFiles(/^package-lock\.json$/);
+  test.each(lockFiles)("locks the packages of every platform in %s, as npm ci requires", (path) => {
+    const [file] = readFiles(new RegExp(`^${path}$`));
     const lock = JSON.parse(file?.text ?? "") as LockFile;
     expect(missingPackages(lock), "run npm run lock").toEqual([]);
     expect(unverifiedPackages(lock), "run npm run lock").toEqual([]);

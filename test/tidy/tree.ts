@@ -62,8 +62,7 @@ export function readFiles(pattern: RegExp): SourceFile[] {
 export const shippedSource = /^(cli|clients|operator|resources|runtime|sidecar)\/.*\.tsx?$/;
 
 /** TypeScript that is written by hand. */
-export const handWritten =
-  /^(cli|clients|operator|resources|runtime|sidecar|test|tools|examples)\/(?!.*\/gen\/).*\.tsx?$/;
+export const handWritten = /^(?!.*\/gen\/)[^/]+\/.*\.tsx?$/;
 
 /**
  * @returns the findings as lines `path:line: message. Remedy: …`, for a test to compare with [].
