@@ -236,7 +236,7 @@ export class SessionCacheManager {
   }
 
   /**
-   * Extends a session, as a use does.
+   * Extends the life of a session.
    * @returns whether the session exists.
    */
   async touch(id: string, options: Pick<SetOptions, "ttlMs"> = {}): Promise<boolean> {

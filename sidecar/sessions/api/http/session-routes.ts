@@ -195,7 +195,7 @@ function touchRoute(app: FastifyInstance, context: SessionContext): void {
     schema: {
       ...tag,
       operationId: "touchSession",
-      summary: "Extends a session, as a use does. It still ends at its greatest age.",
+      summary: "Extends the life of a session. It still ends at its greatest age.",
       params,
       headers: touchHeadersSchema,
       response: {

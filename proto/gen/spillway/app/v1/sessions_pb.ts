@@ -241,7 +241,7 @@ export const SessionTagsSchema: GenMessage<SessionTags> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_sessions, 4);
 
 /**
- * Extends the expiry of a session, as a use does. Its version and maximum age do not change.
+ * Extends the expiry of a session. Its version and maximum age do not change.
  *
  * @generated from message spillway.app.v1.TouchSession
  */
