@@ -1,14 +1,18 @@
-# Publishes the documentation site on GitHub Pages.
+# Publishes the documentation site on GitHub Pages, after a release has succeeded.
 name: site
 on:
-  push:
-    # A release candidate has a hyphen in its tag, and does not replace the site.
-    tags: ["v*", "!v*-*"]
+  workflow_run:
+    workflows: [release]
+    types: [completed]
   workflow_dispatch:
 permissions:
   contents: read
 jobs:
   build:
+    # A pull request could bring a workflow of that name, but only a push to this repository counts.
+    if: >-
+      github.event_name == 'workflow_dispatch' ||
+      (github.event.workflow_run.event == 'push' && github.event.workflow_run.conclusion == 'success')
     runs-on: ubuntu-24.04
     permissions:
       contents: read
@@ -16,6 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          ref: ${{ github.event.workflow_run.head_sha }}
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:

@@ -81,9 +81,9 @@ export function replicationProblems(name: string, status: ReplicationStatus): Pr
   }
   if (state === "redundant") return [];
   const text =
-    `${queue} has no backup, and would be lost with its primary ${primary}. Start a second pod. ` +
-    "If one runs, check that the two reach each other and have free " +
-    "memory";
+    `${queue} has no backup, and would be lost with its primary ${primary}. Start a second ` +
+    "producer or a worker of this Demand. If one runs, check that the two reach each other and " +
+    "have free memory";
   return [problem("NO_BACKUP", text)];
 }
 

@@ -62,9 +62,15 @@ function testPages(language: string, file: string, interpreter: () => string): v
     return (stdout + stderr).trim();
   }
 
-  test("a sign-out everywhere ends the sessions of one user at both replicas", () => {
-    const commands = shop("sh").replaceAll(/:300([01])\b/g, (_, at) => `:${ports[Number(at)]}`);
-    expect(run("sh", "-ec", commands)).toBe(shop("text"));
+  test.each([
+    ["a sign-out everywhere ends the sessions of one user at both replicas", shop],
+    [
+      "a change of the password ends all sessions of a user but the new one",
+      sectionOf("sign-out.md", "Keep the current browser signed in"),
+    ],
+  ])("%s", (_, block) => {
+    const commands = block("sh").replaceAll(/:300([01])\b/g, (_, at) => `:${ports[Number(at)]}`);
+    expect(run("sh", "-ec", commands)).toBe(block("text"));
   });
 
   test.each([

@@ -148,7 +148,7 @@ export function nameOf(page: string, { line }: { readonly line: number }): strin
     .split("\n")
     .slice(0, line - 1)
     .findLast((text) => text !== "");
-  return /`([\w/.-]+\.(?:proto|py|sql|ts|yaml))`[^`]*:$/.exec(before ?? "")?.[1];
+  return /`([\w/.-]+\.(?:json|proto|py|sql|ts|yaml))`[^`]*:$/.exec(before ?? "")?.[1];
 }
 
 function isInstallStep({ text }: Block): boolean {

@@ -1,4 +1,5 @@
 /** The files that the build of a release hands to its publication. This file imports no package. */
+import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -40,4 +41,21 @@ export function checksumsOf(folder: string): string[] {
       const digest = createHash("sha256").update(readFileSync(join(folder, name)));
       return `${digest.digest("hex")}  ${name}\n`;
     });
+}
+
+/**
+ * npm takes the name and the version from an archive, and also options such as a proxy, which would
+ * see its token.
+ * @throws {Error} unless each archive of npm has one manifest, which is that of its package.
+ */
+export function checkNpmArchives(folder: string): void {
+  for (const [name, archive] of Object.entries(npmArchives)) {
+    // With a second manifest, the output is not JSON.
+    const manifests = ["--exclude=package/node_modules", "--wildcards", "*package.json"];
+    const args = ["-xzOf", join(folder, archive), ...manifests];
+    const found = JSON.parse(execFileSync("tar", args, { encoding: "utf8" }));
+    if (found.name !== name || found.version !== version || "publishConfig" in found) {
+      throw new Error(`${archive} is not ${name}@${version}, or has a publishConfig.`);
+    }
+  }
 }

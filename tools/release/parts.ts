@@ -54,7 +54,12 @@ function writeWheel(folder: string): void {
     edit(join(copy, "pyproject.toml"), (text) =>
       text.replace("[project]\n", `$&license-files = ["LICENSE"]\nurls.Source = "${repository}"\n`),
     );
-    run("python3", ["-m", "pip", "wheel", "--quiet", "--no-deps", "--wheel-dir", folder, copy]);
+    withScratch((builder) => {
+      const locked = ["--require-hashes", "--requirement", "tools/release/wheel-builder.txt"];
+      run("python3", ["-m", "pip", "install", "--quiet", "--target", builder, ...locked]);
+      const build = ["-m", "flit_core.wheel", "--outdir", folder, copy];
+      run("env", [`PYTHONPATH=${builder}`, "python3", ...build]);
+    });
     // The builder writes it for its owner only.
     chmodSync(join(folder, releaseFiles.wheel), 0o644);
   });

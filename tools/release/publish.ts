@@ -16,7 +16,14 @@ import { join, resolve } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { errorMessage } from "../../runtime/error-message.ts";
 import { registry, repository } from "./destination.ts";
-import { allFiles, checksumsOf, imageArchives, npmArchives, releaseFiles } from "./files.ts";
+import {
+  allFiles,
+  checkNpmArchives,
+  checksumsOf,
+  imageArchives,
+  npmArchives,
+  releaseFiles,
+} from "./files.ts";
 
 const top = join(import.meta.dirname, "../..");
 const { version } = manifest;
@@ -27,13 +34,16 @@ const file = (name: string): string => `"$RELEASE/${name}"`;
 /** It writes Docker's file of credentials, which Skopeo and Helm read too. */
 const logIn = `cosign login ${host} -u "$REGISTRY_USER" --password-stdin <<<"$REGISTRY_PASSWORD"`;
 
-/** A tag may move after the push, so the digest comes from the file, and not from the registry. */
+/**
+ * A tag may move after the push, so the digest comes from the file, and not from the registry. The
+ * signature has the name, because it could otherwise be copied with one image over another.
+ */
 function publishImage([target, archive]: readonly [string, string]): string[] {
   const [source, image] = [`oci-archive:${file(archive)}`, `${registry}/spillway-${target}`];
   return [
     `skopeo copy --all --preserve-digests ${source} docker://${image}:${version}`,
     `digest=$(skopeo inspect --raw ${source} | sha256sum | cut -d " " -f 1)`,
-    `cosign sign --yes --recursive "${image}@sha256:$digest"`,
+    `cosign sign --yes --recursive -a name=spillway-${target} "${image}@sha256:$digest"`,
   ];
 }
 
@@ -42,7 +52,8 @@ const publishChart = [
   `touch -d "$(git log -1 --format=%cI)" ${file(releaseFiles.chart)}`,
   `pushed=$(helm push ${file(releaseFiles.chart)} oci://${registry}/charts 2>&1) ||`,
   `  { echo "$pushed" >&2; exit 1; }`,
-  `cosign sign --yes "${registry}/charts/spillway@$(sed -n "s/^Digest: //p" <<<"$pushed")"`,
+  `digest=$(sed -n "s/^Digest: //p" <<<"$pushed")`,
+  `cosign sign --yes -a name=charts/spillway "${registry}/charts/spillway@$digest"`,
 ];
 
 /** npm refuses a version that it has, even with the same content. */
@@ -104,6 +115,7 @@ function checkFiles(folder: string): void {
   if (changed !== undefined) {
     throw new Error(`${releaseFiles.checksums} lacks "${changed.trim()}". Build the files again.`);
   }
+  checkNpmArchives(folder);
 }
 
 if (import.meta.main) {

@@ -28,7 +28,9 @@ const statement = `select spillway.add($1::text, $2::text::jsonb, $3::int,
 
 /** What a missing schema or grant needs, by SQLSTATE. */
 const remedies: Readonly<Record<string, string>> = {
-  "3F000": "The database lacks the schema spillway. Run `spillway postgres schema | psql` on it.",
+  "3F000":
+    "The database lacks the schema spillway. Run `spillway postgres schema | psql` on it. " +
+    "On your own machine, the first `spillway up` creates it.",
   "42501":
     "This user may not call spillway.add. Run `spillway postgres schema --from 1 " +
     "--application-role USER | psql` as the owner of the schema.",

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import manifest from "../../../package.json" with { type: "json" };
 import { libraryNodeVersion } from "../../../runtime/process/node-version.ts";
-import { releaseFiles } from "../../../tools/release/files.ts";
+import { checkNpmArchives, releaseFiles } from "../../../tools/release/files.ts";
 import { blocksUnder } from "../../chart/helm/page-commands.ts";
 import { followPage, installStep, runIn, type Terminal } from "../../support/page-reader.ts";
 import { PostgresServer } from "../../support/postgres-server.ts";
@@ -88,6 +88,7 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     expect(await runIn(user, `id -u; ls -A ${top} 2>/dev/null || true`)).toBe("65534\n");
     const checked = await runIn(user, `cd $RELEASE && sha256sum --check ${releaseFiles.checksums}`);
     expect(checked.match(/: OK$/gm)).toHaveLength(Object.keys(releaseFiles).length - 1);
+    checkNpmArchives(release);
   });
 
   test("install the library with at most 40 packages and 40 MB", { timeout }, async () => {

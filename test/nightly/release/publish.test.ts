@@ -39,7 +39,7 @@ const stubs = {
   cosign: `PATH=\${PATH#*:} root=--trusted-root=$HOME/root.json
 case $1 in
   sign) exec cosign "$@" --key ~/cosign.key --signing-config ~/services.json $root ;;
-  verify) exec cosign verify "$2" --key ~/cosign.pub --insecure-ignore-tlog $root ;;
+  verify) exec cosign verify "$2" $3 $4 --key ~/cosign.pub --insecure-ignore-tlog $root ;;
   *) exec cosign "$@" ;;
 esac`,
   uv: "[ ! -e ~/pypi-is-down ]",
@@ -179,11 +179,21 @@ test("the files are published and signed unchanged, also after a failure", async
   await shell(`skopeo copy --all oci-archive:release/${imageArchives.example} \
     docker://$REGISTRY/spillway-sidecar:$VERSION`);
   await expect(shell(verify)).rejects.toThrow(/no signatures found/);
+  // That image has a valid signature, but not for this name.
+  const example = "cosign verify $REGISTRY/spillway-example:$VERSION -a name=spillway-";
+  await shell(`${example}example`);
+  await expect(shell(`${example}sidecar`)).rejects.toThrow(/annotation/);
 });
 
-test("nothing is published if a file has changed or is missing", async () => {
+test("nothing is published if a file has changed, is missing, or configures npm", async () => {
   const { home, shell } = await prepare();
-  const wheel = join(home, "release", releaseFiles.wheel);
+  const release = join(home, "release");
+  const own = { name: "spillway", version, publishConfig: { "strict-ssl": false } };
+  writeFileSync(join(home, "package/package.json"), JSON.stringify(own));
+  await shell(`tar -czf release/${npmArchives.spillway} package`);
+  writeFileSync(join(release, releaseFiles.checksums), checksumsOf(release).join(""));
+  await expect(shell(publish)).rejects.toThrow(/has a publishConfig/);
+  const wheel = join(release, releaseFiles.wheel);
   appendFileSync(wheel, "more");
   await expect(shell(publish)).rejects.toThrow(/SHA256SUMS lacks .*\.whl/);
   rmSync(wheel);

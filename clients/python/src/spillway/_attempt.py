@@ -58,8 +58,8 @@ class Attempt:
         batch_id: The batch that has added it, or None.
         capability: The name of the Capability.
         number: From 1.
-        is_last_attempt: If this attempt fails, the item is dead, because the Demand's
-            `retry.maxAttempts` is reached.
+        is_last_attempt: If this attempt fails and has saved nothing new, the item is dead,
+            because it has no attempt left.
         holds: How often the item was failed with `hold_key_seconds`. `number` does not count those.
         scheduled_at: The time of the item's schedule, or its `run_at`, in UTC. Otherwise None.
         deadline_seconds: The time that the item had left when it arrived, if it has a deadline.

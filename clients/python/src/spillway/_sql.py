@@ -32,7 +32,8 @@ _FIELDS = (
 
 # What a missing schema or grant needs, by SQLSTATE.
 _REMEDIES = {
-    "3F000": "The database lacks the schema spillway. Run `spillway postgres schema | psql` on it.",
+    "3F000": "The database lacks the schema spillway. Run `spillway postgres schema | psql` on it. "
+    "On your own machine, the first `spillway up` creates it.",
     "42501": "This user may not call spillway.add. Run `spillway postgres schema --from 1 "
     "--application-role USER | psql` as the owner of the schema.",
 }

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { describe, expect, test } from "vitest";
 import { type ItemFilter, RejectError } from "../../../../../clients/typescript/index.ts";
 import { testApp } from "../../../../support/test-app.ts";
@@ -29,6 +30,24 @@ test("one filter serves counts and lists", async () => {
   const item = { id: ids[2], state: "dead", kind: "bad", request: 4, createdAt: environment.now };
   expect(second).toMatchObject({ items: [{ ...item, failure }], next: undefined });
   expect(await photos.lookup(ids[2] ?? "")).toMatchObject(item);
+});
+
+test("a test can look at a job and cancel it while runDue has not finished", async () => {
+  const app = await testApp();
+  const photos = app.demand("photos");
+  const begun = Promise.withResolvers<void>();
+  app.worker("photos", async (_, { signal }) => {
+    const aborted = once(signal, "abort");
+    begun.resolve();
+    await aborted;
+  });
+  const { id } = await photos.add(1);
+  const running = app.environment.runDue();
+  await begun.promise;
+  expect(await photos.lookup(id)).toMatchObject({ state: "leased" });
+  expect(await photos.cancel(id)).toBe(true);
+  await running;
+  expect(await photos.cancel(id)).toBe(true);
 });
 
 test("cancel, redrive and discard change only the items of their filter", async () => {
