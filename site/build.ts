@@ -35,6 +35,12 @@ copyPages(top, pages);
 cpSync(join(here, "icon.svg"), join(pages, "public/icon.svg"));
 
 const referenceLinks = Object.entries(references).map(([text, it]) => ({ text, link: `/${it}` }));
+// Rspress leaves its own option `head` out of the page 404.html.
+const tags = [
+  { tag: "link", attrs: { rel: "icon", href: `${base}icon.svg` } },
+  { tag: "link", attrs: { rel: "stylesheet", href: `${base}pagefind/pagefind-component-ui.css` } },
+  { tag: "script", attrs: { type: "module", src: `${base}pagefind/pagefind-component-ui.js` } },
+].map((it) => ({ ...it, head: true, publicPath: false }));
 const config: UserConfig = {
   root: pages,
   outDir: html,
@@ -48,11 +54,6 @@ const config: UserConfig = {
   search: false,
   llms: false,
   sitemap: false,
-  head: [
-    ["link", { rel: "icon", href: `${base}icon.svg` }],
-    ["link", { rel: "stylesheet", href: `${base}pagefind/pagefind-component-ui.css` }],
-    ["script", { type: "module", src: `${base}pagefind/pagefind-component-ui.js` }],
-  ],
   markdown: {
     remarkPlugins: [languageTabs],
     globalComponents: [join(here, "theme/tabs.ts")],
@@ -70,7 +71,7 @@ const config: UserConfig = {
     ],
     sidebar: { "/": sidebarOf(top) },
   },
-  builderConfig: { performance: { printFileSize: false, buildCache: false } },
+  builderConfig: { html: { tags }, performance: { printFileSize: false, buildCache: false } },
 };
 
 // Rspress writes into node_modules of the working folder, and lets dead links pass in development.

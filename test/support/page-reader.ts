@@ -174,7 +174,7 @@ export async function followPage(path: string, terminal: Terminal, until?: strin
   for (const [index, block] of blocks.entries()) {
     const { language, text } = block;
     const name = ["diff", "sh", "text"].includes(language) ? undefined : nameOf(page, block);
-    if (name !== undefined) writeFileSync(join(terminal.folder, name), text);
+    if (name !== undefined) writeFileSync(join(terminal.folder, name), `${text}\n`);
     const next = blocks[index + 1];
     const shown = next?.language === "text" ? next.text : undefined;
     if (language === "sh") await reader.type(text, shown);
