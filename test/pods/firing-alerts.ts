@@ -64,10 +64,11 @@ function growthOf(series: string, grown: number, text: string): number {
   return text.includes(`# TYPE ${name} counter`) ? grown : 0;
 }
 
-/** With the labels that a scrape adds. */
+/** Adds the labels of a scrape. The chart sets `honorLabels`, so a series keeps its namespace. */
 function labelled(series: string, pod: string): string {
   const [namespace = "", name = ""] = pod.split("/");
   const own = series.slice(series.indexOf("{") + 1, -1);
-  const added = `namespace="${namespace}",pod="${name}",job="spillway",instance="${pod}"`;
+  const ofPod = /(^|,)namespace=/.test(own) ? "" : `namespace="${namespace}",`;
+  const added = `${ofPod}pod="${name}",job="spillway",instance="${pod}"`;
   return `${series.slice(0, series.indexOf("{"))}{${own === "" ? "" : `${own},`}${added}}`;
 }
