@@ -38,7 +38,7 @@ export async function look({ namespaces, pods, before, tried }: Places): Promise
     problems: namespaces.flatMap(problemsIn),
     checks: outputOf(["check"])
       .split("\n")
-      .filter((line) => /^(bad|skipped) /.test(line)),
+      .filter((line) => /^(bad|skipped|warning) /.test(line)),
     readiness: pods.flatMap(sidecarReadiness),
   };
   return { ...seen, alerts: await firingAlerts(before, scrape(pods)) };

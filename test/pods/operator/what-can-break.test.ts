@@ -34,6 +34,7 @@ const waiting = { timeoutMs: 100_000, intervalMs: 1_000 } as const;
 const asks = { namespace, name: "asks" };
 const works = { namespace, name: "works" };
 const crashing = { namespace, name: "crashing" };
+const unplugged = { namespace, name: "unplugged" };
 const walled = { namespace, name: "behind-wall" };
 /** A namespace whose label is mistyped. */
 const mistyped = "what-can-break-typo";
@@ -41,7 +42,7 @@ const operators = ["pod", "-l", "app.kubernetes.io/component=operator"];
 
 let places: Places = {
   namespaces: [namespace, unscaledNamespace],
-  pods: [asks, works, crashing],
+  pods: [asks, works, crashing, unplugged],
   before: new Map(),
   tried: { namespace, pod: triedPod },
 };
@@ -137,7 +138,7 @@ beforeAll(async () => {
   ]);
   apply(unscaledNamespace, unscaledObjects);
   await storeOutgrown();
-  for (const pod of [asks, works, crashing]) await inPhase(pod, "Running");
+  for (const pod of places.pods) await inPhase(pod, "Running");
   await reason("tier/grown", "Ready", "Serving");
   await reason("demand/filling", "Ready", "Serving");
   await reason("demand/heavy", "Redundant", "AsExpected");
