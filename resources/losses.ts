@@ -96,7 +96,7 @@ export function formatItemLoss(demand: string, loss: Omit<ItemLoss, "start">): s
     PairEnded:
       `The Demand ${demand} ${lost} ${what}: its primary ${pod} ended at ${time}, and no backup was ` +
       "left. Add the items again. Three pods on different nodes prevent most losses. To outlive " +
-      "all its pods, a queue needs queue.dedicated or durability Postgres.",
+      "all its pods, a queue needs queue.dedicated.storage or durability Postgres.",
     OldReplica:
       `The Demand ${demand} may have lost some of ${what}: its primary ${pod} ended at ${time}, ` +
       "and no backup was left. The queue continues from an older replica, so the latest items are " +

@@ -1,7 +1,7 @@
 /**
- * What is made for each situation of docs/operations/what-can-break.md that a cluster can have
- * beside others. Each has messages of its own, so that none works for another; most share two pods:
- * `asks` hosts the queues, `works` has the workers.
+ * These objects reproduce the situations of docs/operations/what-can-break.md that can share a
+ * cluster. Each has its own contract, so that no worker serves another situation. Most share two
+ * pods: `asks` hosts the queues, and `works` has the workers.
  */
 import { compileProto } from "../support/compile-proto.ts";
 import { podTemplate, type ProgramPod, programPod } from "./program-pods.ts";

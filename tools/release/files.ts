@@ -31,6 +31,7 @@ export const releaseFiles = {
   checksums: "SHA256SUMS",
 } as const;
 
+/** The names of all files of a real release, which also has the images. */
 export const allFiles: readonly string[] = Object.values({ ...imageArchives, ...releaseFiles });
 
 /** @returns the lines that `sha256sum` would print for the release's files that a folder has. */

@@ -1,6 +1,4 @@
-/**
- * What docs/operations/install.md tells people to run, run as it stands there: no cluster is asked.
- */
+/** The commands of docs/operations/install.md run as they are shown, without a cluster. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { beforeAll, describe, expect, test } from "vitest";

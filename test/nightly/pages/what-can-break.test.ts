@@ -1,6 +1,6 @@
 /**
- * What docs/operations/what-can-break.md says of one machine: a folder in which all of it is broken
- * at once, with real sidecars, and what `spillway status` and `/readyz` say of it.
+ * One folder with real sidecars has all faults that docs/operations/what-can-break.md lists for
+ * one machine. The tests compare the page with what `spillway status` and `/readyz` report.
  */
 import {
   existsSync,

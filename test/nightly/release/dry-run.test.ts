@@ -49,7 +49,7 @@ const reliefProgram = `
 const { SessionPressureRelief } = require("spillway/relief");
 new SessionPressureRelief(process.argv[2]).run();`;
 
-/** What a user of Prisma has beside the program of docs/jobs/postgres.md. */
+/** A user of Prisma has these files beside the program of docs/jobs/postgres.md. */
 const prismaFiles = {
   "schema.prisma": `generator client {
   provider = "prisma-client"
