@@ -98,7 +98,10 @@ export const reconcileDemand = createReconciler<
   withLosses: (outcome, { pods, removed = [], replication }, before) => {
     if (replication) return withItemLosses(outcome, [], { ...before, loss: replication.loss });
     const queues = [...removed, ...pods.flatMap(({ starts = [] }) => starts)];
-    return withItemLosses(outcome, queues, before);
+    const connectedPodUids = new Set(
+      pods.flatMap(({ pod, report }) => (report?.connected ? [pod.uid] : [])),
+    );
+    return withItemLosses(outcome, queues, { ...before, connectedPodUids });
   },
 });
 

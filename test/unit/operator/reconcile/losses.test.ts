@@ -17,7 +17,10 @@ const other = (over: Partial<QueueIncarnation> = {}) =>
   queue({ start: "b/1", podUid: "b", ...over });
 
 function decide(queues: readonly QueueIncarnation[], afterMs: number, previous?: DemandStatus) {
-  return withItemLosses(quiet, queues, { name: "thumbs", previous, nowMs: startMs + afterMs });
+  const connected = queues.filter(({ state }) => state === "connected");
+  const connectedPodUids = new Set(connected.map(({ podUid }) => podUid));
+  const context = { name: "thumbs", previous, connectedPodUids, nowMs: startMs + afterMs };
+  return withItemLosses(quiet, queues, context);
 }
 
 describe("lost items", () => {

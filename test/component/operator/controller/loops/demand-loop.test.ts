@@ -1,6 +1,8 @@
+import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { transformDemand } from "../../../../../operator/controller/cache/cached-resource.ts";
 import { isEligiblePod } from "../../../../../operator/controller/terms/queue-pods.ts";
+import { ReportSchema } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import {
   type ControllerRig,
   controllerRig,
@@ -127,6 +129,20 @@ test("a new leader says that the items of a pod which never reports may be lost"
     ["removed", "PodEnded", undefined],
     ["silent", "PodUnreachable", undefined],
   ]);
+});
+
+test("the warning about a silent pod ends when the pod reports that it has no such queue", async () => {
+  const demand = shopDemand("mails", (it) => (it.spec.queue = { durability: "Memory" }));
+  rig.server.put(shopPaths.demands, demand);
+  const { uid = "" } = rig.server.put(shopPaths.pods, shopPod("silent")).metadata;
+  await rig.time.elapse(2_000);
+  await rig.lead();
+  await rig.until(() => lastWrite("/demands/mails/status") !== undefined, "a status");
+  const losses = () => lastWrite("/demands/mails/status").status.losses ?? [];
+  await rig.time.elapse(40_000);
+  await rig.until(() => losses().length === 1, "the record");
+  rig.sidecars.reports(uid, "another", create(ReportSchema), { incarnation: 1n });
+  await rig.until(() => losses().length === 0, "its withdrawal");
 });
 
 test("no rollout begins while a dedicated pod trusts only a replaced CA", async () => {
