@@ -51,6 +51,7 @@ def test_a_filter_selects_what_is_counted_listed_and_cancelled(queue: Queue) -> 
         zip(ids, range(5), strict=True)
     )
     assert (first.items[0].kind, second.next) == ("mail", None)
+    assert first.items[0].fairness_key == "ann"
     assert [it.id for it in demand.list(kind="").items] == [other.id]
     assert demand.cancel_many(older_than_seconds=3600).changed == 0
     assert demand.cancel_many(ids=ids[:1]).changed == 1

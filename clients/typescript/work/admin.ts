@@ -27,6 +27,8 @@ export interface ItemStatus<Res, Req = unknown> {
   readonly kind: string | undefined;
   /** The id of the batch that has added it. */
   readonly batchId: string | undefined;
+  /** Only a list has it, for open and dead items. */
+  readonly fairnessKey: string | undefined;
   readonly createdAt: Date;
   /** The attempts that have begun since it was added or last redriven. */
   readonly attempts: number;
@@ -275,6 +277,7 @@ export class Admin<Req, Res> {
       state: itemStates.find((it) => it === item.state) ?? "ready",
       kind,
       batchId: item.batch,
+      fairnessKey: item.fairnessKey,
       createdAt: new Date(item.createdEpochMs),
       attempts,
       failedAttempts,

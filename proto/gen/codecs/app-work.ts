@@ -243,6 +243,7 @@ export function readCalled(from: WireReader, end: number): pb.Called {
 
 export function writeItemStatus(to: WireWriter, it: Init<pb.ItemStatus>): number {
   const end = to.size;
+  if (it.fairnessKey !== undefined) to.string(98, it.fairnessKey);
   if (it.failure !== undefined) to.uint32(90, app_refusal.writeRefusal(to, it.failure));
   if (it.request !== undefined) to.bytes(82, it.request);
   if (it.createdEpochMs !== undefined && it.createdEpochMs !== 0) to.double(73, it.createdEpochMs);
@@ -258,8 +259,8 @@ export function writeItemStatus(to: WireWriter, it: Init<pb.ItemStatus>): number
 }
 
 export function readItemStatus(from: WireReader, end: number): pb.ItemStatus {
-  from.count(11);
-  const it: pb.ItemStatus = { $typeName: "spillway.app.v1.ItemStatus", state: "", attempts: 0, failedAttempts: 0, progress: undefined, outcome: undefined, ticket: "", kind: undefined, batch: undefined, createdEpochMs: 0, request: undefined, failure: undefined };
+  from.count(12);
+  const it: pb.ItemStatus = { $typeName: "spillway.app.v1.ItemStatus", state: "", attempts: 0, failedAttempts: 0, progress: undefined, outcome: undefined, ticket: "", kind: undefined, batch: undefined, createdEpochMs: 0, request: undefined, failure: undefined, fairnessKey: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.state = from.string(); break;
     case 16: it.attempts = from.uint32(); break;
@@ -272,6 +273,7 @@ export function readItemStatus(from: WireReader, end: number): pb.ItemStatus {
     case 73: it.createdEpochMs = from.double(); break;
     case 82: it.request = from.bytes(); break;
     case 90: it.failure = app_refusal.readRefusal(from, from.end()); break;
+    case 98: it.fairnessKey = from.string(); break;
     default: from.skip(tag);
   }
   return it;

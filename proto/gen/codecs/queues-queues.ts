@@ -171,6 +171,7 @@ export function readItemCall(from: WireReader, end: number): pb.ItemCall {
 
 export function writeItemInfo(to: WireWriter, it: Init<pb.ItemInfo>): number {
   const end = to.size;
+  if (it.fairnessKey !== undefined) to.string(138, it.fairnessKey);
   if (it.failure !== undefined) to.uint32(130, writeSystemError(to, it.failure));
   if (it.request !== undefined) to.bytes(122, it.request);
   if (it.sequence !== undefined) to.double(113, it.sequence);
@@ -191,8 +192,8 @@ export function writeItemInfo(to: WireWriter, it: Init<pb.ItemInfo>): number {
 }
 
 export function readItemInfo(from: WireReader, end: number): pb.ItemInfo {
-  from.count(16);
-  const it: pb.ItemInfo = { $typeName: "spillway.queues.v1.ItemInfo", ticket: "", state: "", outcome: undefined, provider: undefined, submitter: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined };
+  from.count(17);
+  const it: pb.ItemInfo = { $typeName: "spillway.queues.v1.ItemInfo", ticket: "", state: "", outcome: undefined, provider: undefined, submitter: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined, fairnessKey: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
@@ -210,6 +211,7 @@ export function readItemInfo(from: WireReader, end: number): pb.ItemInfo {
     case 113: it.sequence = from.double(); break;
     case 122: it.request = from.bytes(); break;
     case 130: it.failure = readSystemError(from, from.end()); break;
+    case 138: it.fairnessKey = from.string(); break;
     default: from.skip(tag);
   }
   return it;

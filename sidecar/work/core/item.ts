@@ -128,6 +128,8 @@ export interface ItemInfo {
   readonly outcome?: Outcome | undefined;
   /** Only set for an open or dead item in a list, and a dead one that is read by its ticket. */
   readonly request?: Uint8Array | undefined;
+  /** Only set for an open or dead item in a list. */
+  readonly fairnessKey?: string | undefined;
   /** Only set in a list: why the item, or its last attempt, has failed. */
   readonly failure?: { readonly code: string; readonly message: string } | undefined;
   /** The last attempts, oldest first. Only set if the item is read by its ticket. */

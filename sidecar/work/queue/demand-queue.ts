@@ -503,8 +503,8 @@ export class DemandQueue {
       if (items.length >= page.limit) return { items, more: true };
       const { code = "", message } = failureOf(item) ?? {};
       const failure = message === undefined ? undefined : { code, message };
-      const request = item instanceof Item ? item.request : undefined;
-      items.push({ ...itemInfoOf(item, tickets), request, failure });
+      const { request, fairnessKey } = item instanceof Item ? item : {};
+      items.push({ ...itemInfoOf(item, tickets), request, fairnessKey, failure });
     }
     return { items, more: false };
   }

@@ -16,7 +16,9 @@ export function resultOf({ outcome }: ItemInfo): Uint8Array | string {
 
 /** The size of what a list has of an item's payloads and errors. */
 export function listedBytes(item: ItemInfo): number {
-  return resultOf(item).length + (item.request?.length ?? 0) + (item.failure?.message.length ?? 0);
+  const { request = "", fairnessKey = "", failure } = item;
+  const textLength = fairnessKey.length + (failure?.message.length ?? 0);
+  return resultOf(item).length + request.length + textLength;
 }
 
 /** Truncates a page whose payloads are too large for one response. The first item always stays. */

@@ -288,7 +288,7 @@ for (const { name, start, suite, hasJobs, isInPostgres } of cases) {
     });
 
     test("one filter counts, lists, cancels and discards", async () => {
-      const filter = { kind: "filtered" };
+      const filter = { kind: "filtered", fairnessKey: "ann" };
       const dead = await add({ reject }, filter);
       await driver.outcome(dead);
       const delayed = await add({}, { ...filter, delayMs: hourMs });

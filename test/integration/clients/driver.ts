@@ -92,7 +92,8 @@ export interface Driver {
   cancel(ticket: string): Promise<void>;
   /**
    * Returns the response as JSON, under the names of the TypeScript SDK. The items of a list need
-   * only `id`, `state`, `kind`, `request` and `failure`. A client without `hasJobs` lacks this.
+   * only `id`, `state`, `kind`, `fairnessKey`, `request` and `failure`. A client without `hasJobs`
+   * lacks this.
    */
   admin?(...call: AdminCall): Promise<unknown>;
   close(): Promise<void>;

@@ -53,6 +53,7 @@ class ItemStatus(Generic[Request, Result]):
             while it runs, and then `done`, `dead`, `cancelled` or `expired`.
         kind: As in its add.
         batch_id: The batch that has added it.
+        fairness_key: Only a list has it, for open and dead items.
         created_at: When it was added, in UTC.
         attempts: The attempts that have begun since it was added or last redriven.
         failed_attempts: How many of them have failed since the last one that saved something new.
@@ -67,6 +68,7 @@ class ItemStatus(Generic[Request, Result]):
     state: str
     kind: str | None
     batch_id: str | None
+    fairness_key: str | None
     created_at: datetime
     attempts: int
     failed_attempts: int
@@ -175,6 +177,7 @@ def read_status(
         state=item.state,
         kind=item.kind or None,
         batch_id=item.batch or None,
+        fairness_key=item.fairness_key or None,
         created_at=datetime.fromtimestamp(item.created_epoch_ms / 1000, UTC),
         attempts=item.attempts,
         failed_attempts=item.failed_attempts,

@@ -84,6 +84,7 @@ class AddedItem:
             state=self.state,
             kind=self._add.kind,
             batch=self.batch_id,
+            fairness_key=self._add.fairness_key if is_listed and has_request else None,
             created_epoch_ms=self._created_epoch_ms,
             attempts=self.attempts,
             failed_attempts=self._failed_attempts,

@@ -120,6 +120,7 @@ export class ProducerCalls {
       kind,
       batch,
       request,
+      fairnessKey: item.fairnessKey,
       attempts: item.acquired,
       failedAttempts: item.failed,
       progress: progress?.text,

@@ -38,6 +38,8 @@ export interface ItemJson {
   readonly outcome?: OutcomeJson;
   /** For a dead item: a `POST` to this path starts its next run. */
   readonly redrive?: string;
+  /** Only in a list, for an open or dead item. */
+  readonly fairnessKey?: string;
   /** Only in a list: why it, or its last attempt, has failed. */
   readonly failure?: ItemInfo["failure"];
   /** A list has it for open and dead items, and a lookup for a dead one. */
@@ -107,13 +109,14 @@ export function payloadBytesOf({ outcome, request }: ItemInfo): number {
 /** Expensive, because it decodes the result, or the request. */
 function itemJson(item: ItemInfo, contracts: Contracts, clocks: ClockReadings): ItemJson {
   const { ticket, demand, state, acquired, failed, priority, provider, progress, outcome } = item;
-  const { kind, batch, failure, request, lastAttempts } = item;
+  const { kind, batch, fairnessKey, failure, request, lastAttempts } = item;
   return {
     ticket,
     demand,
     state,
     kind,
     batch,
+    fairnessKey,
     attempts: { acquired, failed },
     priority,
     createdAt: dateOf(item.createdAtMs, clocks),

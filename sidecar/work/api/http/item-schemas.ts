@@ -108,6 +108,7 @@ export const itemSchema = {
     state: itemStateSchema,
     kind: { type: "string" },
     batch: { type: "string", description: "The id of the batch that has added it." },
+    fairnessKey: { type: "string", description: "Only in a list, for an open or dead item." },
     attempts: {
       type: "object",
       required: ["acquired", "failed"],

@@ -22,6 +22,7 @@ test("one filter serves counts and lists", async () => {
   const { photos, ids, environment } = await mixed();
   expect(await photos.counts()).toEqual({ ...zero, done: 2, dead: 3, delayed: 1 });
   expect(await photos.counts({ fairnessKey: "ann" })).toEqual({ ...zero, delayed: 1 });
+  expect((await photos.list({ state: "delayed" })).items).toMatchObject([{ fairnessKey: "ann" }]);
   expect(await photos.counts({ olderThanMs: 1 })).toEqual(zero);
   const first = await photos.list({ code: "NO" }, { limit: 2 });
   const second = await photos.list({ code: "NO" }, { cursor: first.next });
