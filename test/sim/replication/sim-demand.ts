@@ -214,11 +214,17 @@ export class SimDemand {
     if (this.#isAimed) this.#fault();
   }
 
-  /** A member goes on without its stopping partner, even if it reaches only the operator. */
+  /** A member goes on without a partner that leaves, even if it reaches only the operator. */
   #allowWorseSide(last: Term | undefined, { primary, backup }: Term): void {
     const partner = isSameMember(last?.primary, primary) ? last?.backup : last?.primary;
-    if (backup !== undefined || this.pods.get(partner?.nodeId ?? "")?.isStopping !== true) return;
+    const pod = this.pods.get(partner?.nodeId ?? "");
+    if (backup !== undefined || pod === undefined || !this.#isLeaving(pod)) return;
     this.#hurtAll(this.pods.get(primary.nodeId)?.hurtUntilMs ?? 0);
+  }
+
+  /** Whether it is stopping, or is a standby that is no longer wanted. */
+  #isLeaving({ isStopping, worker, isSelectedWorker }: SimPod): boolean {
+    return isStopping || (worker !== undefined && !(isSelectedWorker && this.operator.hasStandbys));
   }
 
   #isForgotten(last: Term | undefined, recovered: Term): boolean {
