@@ -247,7 +247,7 @@ export const opsRoutes = [
   {
     method: "POST",
     path: "/v1/drain",
-    what: "stops taking new work. It responds when the pod holds no more leases",
+    what: "stops taking new work. It responds when the running items have ended, or were released after the grace period",
   },
 ] as const;
 

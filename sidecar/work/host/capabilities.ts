@@ -122,6 +122,11 @@ export class Capabilities implements ProviderService {
     await Promise.all([...this.#hosts.values()].map((host) => host.drain()));
   }
 
+  /** Releases the items that still run, and tells their workers to stop. */
+  releaseRunning(reason: string): void {
+    for (const host of this.#hosts.values()) host.notify({ type: "releaseRunning", reason });
+  }
+
   /** Releases the remaining leases and leaves every Demand. */
   close(reason: string): void {
     for (const host of this.#hosts.values()) {

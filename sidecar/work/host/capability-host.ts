@@ -42,6 +42,7 @@ export type PoolInput = Extract<
       | "rtt"
       | "notReady"
       | "resultRefused"
+      | "releaseRunning"
       | "quiesce";
   }
 >;

@@ -162,10 +162,9 @@ export type CapabilityInput =
   | { readonly type: "quiesce"; readonly quiesced: boolean }
   /** Stops taking new items. `drained` follows when no lease is held. */
   | { readonly type: "drain" }
-  /**
-   * The grace period is over. Releases the remaining leases with this reason and leaves all
-   * demands.
-   */
+  /** The grace period is over. Releases the items that still run, which uses no attempt. */
+  | { readonly type: "releaseRunning"; readonly reason: string }
+  /** Releases the remaining leases with this reason and leaves all demands. */
   | { readonly type: "close"; readonly reason: string };
 
 /** Why a lease ended without a settlement from the application. */

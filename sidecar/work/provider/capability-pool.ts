@@ -179,6 +179,9 @@ export class CapabilityPool {
       case "drain":
         this.#drain();
         return;
+      case "releaseRunning":
+        this.#releaseRunning(input.reason, nowMs);
+        return;
       case "close":
         this.#close(input.reason, nowMs);
         return;
@@ -403,14 +406,20 @@ export class CapabilityPool {
     for (const lease of [...this.#state.parked]) releaseParked(this.#state, lease, reason);
   }
 
+  #releaseRunning(reason: string, nowMs: number): void {
+    const state = this.#state;
+    for (const lease of [...state.leases.all()]) {
+      if (lease.phase !== "running") continue;
+      settle(state, lease, { settlement: { kind: "release", reason }, calls: [] }, nowMs);
+      state.emit({ type: "leaseEnded", lease: lease.token, reason: "DRAINING", detail: reason });
+    }
+  }
+
   #close(reason: string, nowMs: number): void {
     const state = this.#state;
     if (!state.draining) this.#drain();
+    this.#releaseRunning(reason, nowMs);
     for (const lease of [...state.leases.all()]) {
-      if (lease.phase === "running") {
-        settle(state, lease, { settlement: { kind: "release", reason }, calls: [] }, nowMs);
-        state.emit({ type: "leaseEnded", lease: lease.token, reason: "DRAINING", detail: reason });
-      }
       if (lease.phase === "settling") abandonSettlement(state, lease, reason);
       else state.leases.remove(lease);
     }

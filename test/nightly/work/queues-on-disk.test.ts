@@ -88,6 +88,34 @@ test("Disk items survive a killed sidecar and a restart of up", async () => {
   );
 });
 
+test("an item that still runs at Ctrl-C loses no attempt", async () => {
+  vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const [webPort, workerPort] = [await reservePort(), await reservePort()];
+  const web = app("web", webPort);
+  const neverResponds = "http.createServer().listen(Number(process.env.PORT), '127.0.0.1')";
+  const folder = writeFolder(temporaryFolder(), {
+    demand: demandManifest(({ spec }) => {
+      spec.queue = { durability: "Disk" };
+      spec.retry = { maxAttempts: 1 };
+    }),
+    capability: capabilityManifest((it) => (it.spec.deliver = { port: workerPort, path: "/" })),
+    apps: [web, { ...app("worker", workerPort), command: ["node", "-e", neverResponds] }],
+    files: { "program.mjs": program },
+  });
+  const first = await startFolder(folder, webPort);
+  onTestFinished(() => first.remove());
+  const socketPath = socketOf(first);
+  const tickets = await addTen(socketPath);
+  await eventually(async () => (await statesOf(socketPath, tickets)).leased > 0);
+
+  expect(await first.end("SIGINT"), first.output()).toBe(0);
+  writeFileSync(join(folder, "apps.yaml"), stringify({ apps: [web] }));
+  const second = await startFolder(folder, webPort);
+  onTestFinished(() => second.remove());
+  expect(await statesOf(socketOf(second), tickets)).toEqual({ ready: 10 });
+});
+
 test("Disk items of a removed replica are unavailable, and status names their queue", async () => {
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());

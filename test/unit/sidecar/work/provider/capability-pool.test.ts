@@ -174,7 +174,19 @@ describe("a draining pool", () => {
     expect(demand.received("release")).toHaveLength(1);
   });
 
-  test("releases the remaining items with the reason when the grace period ends", () => {
+  test("releases running items after the grace period, so a killed program fails none", () => {
+    const { rig, demand, leases } = present();
+    rig.handle({ type: "drain" });
+    expect(rig.handle({ type: "releaseRunning", reason: "the grace is over" })).toContainEqual(
+      expect.objectContaining({ type: "leaseEnded", lease: leases[0], reason: "DRAINING" }),
+    );
+    rig.handle({ type: "presenceClosed", presence: "app" });
+    expect(demand.received("release")).toHaveLength(1);
+    expect(demand.received("fail")).toEqual([]);
+    expect(demand.settled(1)).toContainEqual({ type: "drained" });
+  });
+
+  test("releases the remaining items with the reason when it is closed", () => {
     const { rig, demand, leases } = present();
     rig.handle({ type: "drain" });
     const effects = rig.handle({ type: "close", reason: "the grace is over" });
