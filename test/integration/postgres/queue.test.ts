@@ -168,7 +168,7 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
   });
 
   test("a row outside the window expires at its deadline, and a delayed one becomes due", async () => {
-    await add("overdue", 2_500, "deadline_at => now() + interval '2 s'");
+    await add("overdue", 2_500, "deadline_at => clock_timestamp() + interval '2 s'");
     await expectCounts("overdue", { ready: 0, expired: 2_500 });
     const due = await add("overdue", 1, "run_at => now() + interval '1.5 s'");
     expect(await ask("overdue", `GET /v1/items/${due[0]}`)).toMatchObject({ state: "delayed" });
