@@ -15,7 +15,11 @@ done
 for n in kube-scheduler kube-controller-manager kube-apiserver etcd; do [ -f "$KC/pids/$n" ] || continue
   [ "${KEEP:-0}" = 1 ] || kill -9 "$(cat "$KC/pids/$n")" 2>/dev/null      # a throw-away cluster has nothing to save
   end "$KC/pids/$n"; done
-for ns in $(ip netns list | awk '/^kc-node/{print $1}'); do ip netns del "$ns"; done
+for ns in $(ip netns list | awk '/^kc-node/{print $1}'); do
+  # Sockets that are still closing keep a deleted namespace alive, and its links would block the next cluster.
+  for link in kcv kcm; do ip link del "$link${ns#kc-node}" 2>/dev/null; done
+  ip netns del "$ns"
+done
 ip route del "$SVC.0.0/16" 2>/dev/null; ip link del kcbr0 2>/dev/null; ip link del kcbr1 2>/dev/null
 for _ in 1 2 3 4 5; do
   left=0; for h in /sys/fs/cgroup/*/; do [ -d "$h/kc" ] && { find "$h/kc" -depth -type d -exec rmdir {} \; 2>/dev/null; [ -d "$h/kc" ] && left=1; }; done
