@@ -37,6 +37,10 @@
  * runs. A pod that joins also forgets those of the others. This is safe because nobody copies from
  * a joining pod, and it learns them again from the majority from which it copies. An owner that has
  * merely missed an epoch must not forget: if two did, one could accept a replaced store again.
+ *
+ * **A limit.** If all members become new stores while a replaced pod still runs, only the date
+ * keeps that pod out. A member whose date is then before the generation that this pod remembers of
+ * it takes itself for replaced.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { AntiEntropy, type AntiEntropyRequest } from "./anti-entropy.ts";
