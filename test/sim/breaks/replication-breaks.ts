@@ -54,7 +54,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "renewals-do-not-wait",
     checker: "overlap",
-    firstSeed: 62,
+    firstSeed: 242,
     file: "sidecar/work/queue/held-effects.ts",
     from: "    this.#uncommitted.add(effects, position);",
     to: `const isRenewal = (it) => it.message?.kind.case === "renewed";
@@ -202,7 +202,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "old-replica-is-dropped",
     checker: "old-replica",
-    firstSeed: 117,
+    firstSeed: 309,
     file: `${folder}queue-pod.ts`,
     from: "if (isPair && this.#log === undefined) this.#replica.drop();",
     to: "this.#replica.drop();",
@@ -288,7 +288,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "starting-pod-is-not-awaited",
     checker: "queue-lost",
-    firstSeed: 26,
+    firstSeed: 127,
     file: `${folder}witnesses.ts`,
     from: "this.#isPodStarting || ",
     to: "",

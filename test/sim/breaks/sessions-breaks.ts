@@ -189,7 +189,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}plan-call.ts`,
     from: "record: rewritten,",
     to: "record: undefined,",
-    firstSeed: 40_001,
+    firstSeed: 195_001,
   },
   {
     name: "version-before-term",
