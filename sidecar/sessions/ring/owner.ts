@@ -38,9 +38,10 @@
  * a joining pod, and it learns them again from the majority from which it copies. An owner that has
  * merely missed an epoch must not forget: if two did, one could accept a replaced store again.
  *
- * **A limit.** If all members become new stores while a replaced pod still runs, only the date
- * keeps that pod out. A member whose date is then before the generation that this pod remembers of
- * it takes itself for replaced.
+ * **A clock that was set back.** After a reboot of all members, none of them knows that a pod which
+ * still runs has been replaced, and that pod remembers their former generations. So a new store
+ * takes a generation above the last one in its file, whatever the date. Only if all members have
+ * lost their files too, nothing but the date keeps such a pod out.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { AntiEntropy, type AntiEntropyRequest } from "./anti-entropy.ts";
@@ -178,15 +179,15 @@ export class Owner {
   #termSets: PartitionMap | undefined;
 
   constructor(components: OwnerComponents, nowMs: number) {
-    const { self, epoch, store, terms, newGeneration } = components;
-    const { saved } = components.state;
+    const { self, epoch, store, terms } = components;
+    const { saved, last, hasAllCommits } = components.state;
     this.#self = self;
     this.#store = store;
     this.#terms = terms;
     this.#components = components;
-    this.#generation = saved?.generation ?? newGeneration;
+    this.#generation = saved?.generation ?? this.#firstGeneration();
     this.#acceptedPod = saved?.acceptedPod;
-    this.#mayLackWrites = (saved ?? components.state.last)?.mayLackWrites ?? true;
+    this.#mayLackWrites = (hasAllCommits ? last : saved)?.mayLackWrites ?? true;
     this.#membership = new Membership(epoch);
     this.#membership.learn({ epoch, generations: new Map([[self, this.#generation]]) });
     if (saved !== undefined) {
@@ -459,17 +460,28 @@ export class Owner {
 
   /** Another store of this member has a higher generation. */
   #onHigherGeneration(other: number, nowMs: number): void {
-    const { pod, newGeneration } = this.#components;
+    const { pod } = this.#components;
     this.#isReplaced = this.#acceptedPod === pod;
     if (this.#isReplaced) {
       for (let partition = 0; partition < partitionCount; partition += 1)
         this.#disowned.add(partition);
     } else {
-      this.#generation = other + 1 + (newGeneration % generationSpread);
+      this.#generation = this.#generationAbove(other);
       const generations = new Map([[this.#self, this.#generation]]);
       this.#membership.learn({ epoch: this.epoch, generations });
     }
     this.#antiEntropy.startOver(nowMs);
+  }
+
+  /** The generation with which a new store begins. */
+  #firstGeneration(): number {
+    const { newGeneration, state } = this.#components;
+    const former = state.last?.generation ?? 0;
+    return newGeneration > former ? newGeneration : this.#generationAbove(former);
+  }
+
+  #generationAbove(other: number): number {
+    return other + 1 + (this.#components.newGeneration % generationSpread);
   }
 
   #save(): void {

@@ -22,6 +22,7 @@ interface Stored<State> {
 export class SavedState<State> implements StateStore<State> {
   readonly saved: State | undefined;
   readonly last: State | undefined;
+  readonly hasAllCommits: boolean;
   readonly #transactions: Transactions;
   readonly #table: CheckedTable;
   readonly #key = Buffer.from("state");
@@ -34,11 +35,12 @@ export class SavedState<State> implements StateStore<State> {
     this.#table = transactions.openTable("state");
     this.#file = file;
     this.#boot = boot;
-    const bytes = existsSync(markerOf(file)) ? undefined : this.#table.get(this.#key);
+    const bytes = this.#table.get(this.#key);
     const found: unknown = bytes && deserialize(bytes);
     const stored = isStored<State>(found) ? found : undefined;
     this.last = stored?.state;
-    this.saved = stored?.boot === boot ? stored.state : undefined;
+    this.hasAllCommits = !existsSync(markerOf(file));
+    this.saved = this.hasAllCommits && stored?.boot === boot ? stored.state : undefined;
   }
 
   save(state: State): void {
@@ -64,7 +66,7 @@ export class SavedState<State> implements StateStore<State> {
   }
 }
 
-/** Call it after a failed write or a rollback, so that the state is not used any more. */
+/** Call it after a failed write or a rollback, so that the state is not trusted any more. */
 export function distrustState(file: string): void {
   writeFileSync(markerOf(file), "");
 }

@@ -107,9 +107,17 @@ export const ringBreaks: readonly SourceBreak[] = [
     name: "kept-store-is-a-new-generation",
     checker: "recovery",
     file: `${ring}owner.ts`,
-    from: "saved?.generation ?? newGeneration",
-    to: "newGeneration",
+    from: "saved?.generation ?? this.#firstGeneration()",
+    to: "this.#firstGeneration()",
     firstSeed: 73,
+  },
+  {
+    name: "generation-goes-back-with-the-date",
+    checker: "recovery",
+    file: `${ring}owner.ts`,
+    from: "state.last?.generation ?? 0",
+    to: "0",
+    firstSeed: 93_631_147,
   },
   {
     name: "in-sync-marked-before-the-copy",
@@ -139,10 +147,8 @@ export const ringBreaks: readonly SourceBreak[] = [
     name: "state-believed-after-a-reboot",
     checker: "replicas",
     file: "test/sim/sessions/disk.ts",
-    from: "return new Disk(this.records.copy(), this.epoch, new Map(this.all));",
-    to:
-      "const disk = new Disk(this.records.copy(), this.epoch, new Map(this.all));\n" +
-      "return Object.assign(disk, { saved: this.saved });",
+    from: "disk.last = this.last;",
+    to: "disk.saved = this.saved;",
     firstSeed: 83,
   },
   {

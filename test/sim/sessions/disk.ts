@@ -8,6 +8,7 @@ export class Disk implements TermStore, StateStore<OwnerState> {
   readonly records: MemoryStore;
   readonly all: Map<number, number>;
   saved: OwnerState | undefined;
+  last: OwnerState | undefined;
   /** Of the last configuration. A process may start with it, before it reaches the operator. */
   epoch: Epoch | undefined;
 
@@ -23,10 +24,13 @@ export class Disk implements TermStore, StateStore<OwnerState> {
 
   save(state: OwnerState): void {
     this.saved = state;
+    this.last = state;
   }
 
   /** The disk as a later boot would find it, if nothing that is written from now on reached it. */
   snapshot(): Disk {
-    return new Disk(this.records.copy(), this.epoch, new Map(this.all));
+    const disk = new Disk(this.records.copy(), this.epoch, new Map(this.all));
+    disk.last = this.last;
+    return disk;
   }
 }

@@ -239,7 +239,6 @@ export class Faults {
     () => {
       const { random } = this.#simulation;
       const isReboot = random.chance(0.5) && this.#tier.all.every(({ isDead }) => !isDead);
-      this.#tier.needsRightDates ||= isReboot && this.#tier.hasReplacedPod;
       for (const pod of this.#tier.members) {
         this.#restart(pod, { losesDisk: false });
         if (isReboot) pod.disk = pod.disk.snapshot();

@@ -113,8 +113,7 @@ export class ReliefPod {
     const { world, random, partitions, maxHeldKeys, staggerMs, limits } = this.#simulation;
     const { disk, podName } = this;
     // The date of a new machine may be an hour behind.
-    const isBehind = random.chance(0.2) && !this.#tier.needsRightDates;
-    const dateMs = epochMsOf(world) - (isBehind ? 3_600_000 : 0);
+    const dateMs = epochMsOf(world) - (random.chance(0.2) ? 3_600_000 : 0);
     if (disk.epoch === undefined || random.chance(0.5)) disk.epoch = this.#tier.epoch;
     const options = {
       self: this.process.name,
@@ -231,10 +230,6 @@ export class ReliefPods {
   readonly all: ReliefPod[];
   /** Two pods of one member may put each other out. The operator could not pace that. */
   hasRivals = false;
-  /** Whether a pod has been deleted by force while it still ran. */
-  hasReplacedPod = false;
-  /** All members have forgotten that pod, so only their dates keep it out (ring/owner.ts). */
-  needsRightDates = false;
   /** As the API server has it. */
   epoch: Epoch;
   onEpoch: (epoch: Epoch) => void = () => undefined;
@@ -289,7 +284,6 @@ export class ReliefPods {
   replace(pod: ReliefPod): ReliefPod {
     const successor = new ReliefPod(pod.process.name, this, this.#simulation);
     successor.podNumber = pod.podNumber + 1;
-    this.hasReplacedPod = true;
     this.all[this.all.indexOf(pod)] = successor;
     successor.start();
     return successor;

@@ -38,7 +38,9 @@ export interface TermStore {
 export interface StateStore<State> {
   /** Undefined if the store is new, or may have lost a commit. */
   readonly saved: State | undefined;
-  /** Also from before a reboot, if the store was closed in order. @default none */
+  /** The state that the store has, even after a reboot or a lost commit. @default none */
   readonly last?: State | undefined;
+  /** Whether no commit has failed or was rolled back since `last`. @default false */
+  readonly hasAllCommits?: boolean;
   save(state: State): void;
 }

@@ -4,16 +4,22 @@ import {
   partitionCount,
   partitionOf,
   type RecordStore,
+  type StateStore,
 } from "../../../../../sidecar/sessions/store/records/index.ts";
 import { type Epoch, Owner, type OwnerState } from "../../../../../sidecar/sessions/ring/index.ts";
 
 const members = (count: number) =>
   Array.from({ length: count }, (_, index) => ({ nodeId: `relief-${String(index)}` }));
 
-function ownerOf(self: string, epoch: Epoch, store: RecordStore, saved?: OwnerState): Owner {
+function ownerOf(
+  self: string,
+  epoch: Epoch,
+  store: RecordStore,
+  found: Partial<StateStore<OwnerState>> = {},
+): Owner {
   const all = new Map<number, number>();
   const terms = { all, set: (partition: number, term: number) => void all.set(partition, term) };
-  const state = { saved, save: () => undefined };
+  const state = { saved: undefined, save: () => undefined, ...found };
   return new Owner({ self, pod: self, newGeneration: 1, epoch, store, terms, state }, 0);
 }
 
@@ -254,8 +260,24 @@ test("a late anti-entropy page adds no records to partitions that others now own
 test("an owner that restarts with an older configuration stays in the epoch that it had", () => {
   const view = { epoch: { number: 3, members: members(4) }, generations: new Map() };
   const saved = { generation: 1, view, inSync: [], acceptedPod: undefined, mayLackWrites: false };
-  const owner = ownerOf("relief-0", { number: 1, members: members(3) }, fullStore(0).store, saved);
-  expect(owner.epoch).toEqual(view.epoch);
+  const older = { number: 1, members: members(3) };
+  expect(ownerOf("relief-0", older, fullStore(0).store, { saved }).epoch).toEqual(view.epoch);
+});
+
+test("after a power cut an owner's generation grows, even if its clock was set back", () => {
+  const view = { epoch: { number: 1, members: members(3) }, generations: new Map() };
+  const last = {
+    generation: 500,
+    view,
+    inSync: [0],
+    acceptedPod: "relief-0",
+    mayLackWrites: false,
+  };
+  const save = vi.fn<(state: OwnerState) => void>();
+  ownerOf("relief-0", view.epoch, fullStore(0).store, { last, hasAllCommits: false, save });
+  const [state] = save.mock.lastCall ?? [];
+  expect(state?.generation).toBeGreaterThan(last.generation);
+  expect(state).toMatchObject({ inSync: [], acceptedPod: undefined, mayLackWrites: true });
 });
 
 test("an owner does not respond to a non-member that names a newer store of its member", () => {

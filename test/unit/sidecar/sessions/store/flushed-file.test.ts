@@ -81,7 +81,7 @@ test("a power cut leaves the last checkpoint, whichever later pages reached the 
     writeFileSync(join(copy, "x.mdb"), bytes);
     const file = openIn(copy, { boot: "Tuesday" });
     expect(roundsIn(file)).toEqual([2]);
-    expect(file.state.last).toBeUndefined();
+    expect(file.state).toMatchObject({ saved: undefined, last: 2, hasAllCommits: false });
     writeRound(file, 6);
     expect(roundsIn(file)).toEqual([6]);
   }

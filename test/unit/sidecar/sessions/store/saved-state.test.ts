@@ -41,6 +41,7 @@ test("after a reboot the records are retained, but the state is not trusted", as
   const file = await savedFile().reopen("second boot");
   expect(file.state.saved).toBeUndefined();
   expect(file.state.last).toEqual(state);
+  expect(file.state.hasAllCommits).toBe(true);
   expect(file.get("key")).toBeDefined();
 });
 
