@@ -8,10 +8,12 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { parseAllDocuments } from "yaml";
+import { Capability } from "../../clients/typescript/work/capability.ts";
 import { startSidecars } from "../bench/sidecars.ts";
 import { eventually } from "../support/eventually.ts";
 import { nameOf } from "../support/page-reader.ts";
 import { hasPython, needsPython, pythonPath } from "../support/python.ts";
+import { sidecarHost } from "../support/sdk-host.ts";
 import { skipUnless } from "../support/skip-unless.ts";
 import { socketCall } from "../support/socket-client.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
@@ -74,6 +76,24 @@ test("the examples in TypeScript have no type errors", async () => {
   expect((await checked.catch((error) => error)).stdout).toBe("");
 });
 
+function startSidecar() {
+  const plan = { programs: ["app"], manifests };
+  return startSidecars((it, args) => spawn(it, args, { stdio: "ignore" }), plan);
+}
+
+/** The recipients of the mails that a new worker starts before it has finished any. */
+async function firstRecipients(socketPath: string, concurrency: number): Promise<string[]> {
+  const recipients: string[] = [];
+  const full = Promise.withResolvers<string[]>();
+  const send = async ({ to }: { to: string }): Promise<void> => {
+    if (recipients.push(to) === concurrency) full.resolve([...recipients]);
+    await full.promise;
+  };
+  const host = sidecarHost(socketPath);
+  const worker = host.run(() => new Capability({ json: "mails", concurrency }, send));
+  return full.promise.finally(() => worker.close());
+}
+
 const languages = [
   { ending: "ts", isAvailable: true, program: () => process.execPath },
   { ending: "py", isAvailable: hasPython(), program: pythonPath },
@@ -86,11 +106,7 @@ for (const { ending, isAvailable, program } of languages) {
     const programs = examples.map((it) => ({ ...it, name: it[ending]?.name ?? "" }));
 
     beforeAll(async () => {
-      const plan = { programs: ["app"], manifests };
-      const sidecars = await startSidecars(
-        (it, args) => spawn(it, args, { stdio: "ignore" }),
-        plan,
-      );
+      const sidecars = await startSidecar();
       stack.defer(() => sidecars.close());
       options.env.SPILLWAY_SOCKET = sidecars.socketPaths[0] ?? "";
       for (const { name } of programs.filter(({ isWorker }) => isWorker)) {
@@ -130,6 +146,21 @@ for (const { ending, isAvailable, program } of languages) {
       const liftsOne = async () =>
         (await post("webhooks/lift-holds", {})).lifted === 1 || undefined;
       await eventually(liftsOne, { what: "the hold" });
+    });
+
+    test.each([
+      { file: "in-order.ts", slots: 2, last: "bob@example.com" },
+      { file: "urgent.ts", slots: 1, last: "bob@example.com" },
+      { file: "fair.ts", slots: 2, last: "ann@small.example" },
+    ])("let the last job of $file overtake earlier ones", async ({ file, slots, last }) => {
+      // This sidecar has no worker until all jobs wait.
+      const sidecars = await startSidecar();
+      onTestFinished(() => sidecars.close());
+      const [socketPath = ""] = sidecars.socketPaths;
+      const { name } = programs.find(({ ts }) => ts.name === file) ?? expect.fail(file);
+      const env = { SPILLWAY_SOCKET: socketPath };
+      await promisify(execFile)(program(), [name], { ...options, env });
+      expect(await firstRecipients(socketPath, slots)).toContain(last);
     });
 
     // They run in the order of the guides, because some look at the jobs of earlier ones.
