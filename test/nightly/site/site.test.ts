@@ -122,6 +122,14 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     await expectFiles(".py");
   });
 
+  test("switches the language by keyboard", async () => {
+    const page = await open("jobs/steps.html");
+    await page.getByRole("button", { name: "TypeScript" }).first().press("Tab");
+    await page.keyboard.press("Enter");
+    await page.locator(".rp-codeblock__title:visible", { hasText: /\.py$/ }).first().waitFor();
+    await screenshot(page, "keyboard");
+  });
+
   test("shows the pages of a folder when its entry in the sidebar is opened", async () => {
     const page = await open("");
     await screenshot(page, "home");
