@@ -108,7 +108,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     checker: "recovery",
     file: `${ring}owner.ts`,
     from: "saved?.generation ?? this.#firstGeneration()",
-    to: "this.#firstGeneration()",
+    to: "components.newGeneration",
     firstSeed: 73,
   },
   {
