@@ -348,7 +348,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}primary.ts`,
     from: "return isSliceOver || this.#inFlight >= maxInFlight;",
     to: "return false;",
-    firstSeed: 835,
+    firstSeed: 4_835,
   },
   {
     name: "late-calls-not-refused",

@@ -1,4 +1,5 @@
 /** Overload: the relief pods get slow processors, and one front sends far more than they can do. */
+import { leadMs } from "../../../sidecar/sessions/protocol/timing.ts";
 import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
 import type { Front } from "./front.ts";
 import type { ReliefPods, Simulation } from "./relief-pods.ts";
@@ -13,7 +14,7 @@ const keyCount = 200;
 
 /**
  * Keeps 300 to 1,500 writes in flight until `untilMs`. Each must be stored or refused, and the tier
- * must go on storing. The caller checks that no primary changes.
+ * must go on storing. The caller checks that no primary changes, except for a straggler.
  */
 export function startBurst(
   simulation: Simulation,
@@ -43,6 +44,12 @@ export function startBurst(
     if (facts.stored < keyCount) fail("overload", `only ${facts.stored} writes were stored`);
   });
   return facts;
+}
+
+/** The owner that has fallen far behind as a backup, if the other owners have kept up. */
+export function stragglerOf(tier: ReliefPods, partition: number): string | undefined {
+  const lagging = tier.ownersOf(partition).filter(({ maxLagMs }) => maxLagMs > leadMs / 2);
+  return lagging.length === 1 ? lagging[0]?.process.name : undefined;
 }
 
 /** Only the partitions of the programs' keys have primaries. */

@@ -11,6 +11,10 @@ export class Primaries {
     this.#fail = fail;
   }
 
+  of(partition: number): string | undefined {
+    return this.#latest.get(partition)?.pod;
+  }
+
   elected(partition: number, pod: string, term: number): void {
     const before = this.#latest.get(partition);
     if (before !== undefined && term <= before.term) {
@@ -27,7 +31,7 @@ export class Primaries {
 
   /** Checks an entry that a program can use now. */
   checkUsable({ key, pod }: CacheEntry): void {
-    const latest = this.#latest.get(partitionOf(key))?.pod;
+    const latest = this.of(partitionOf(key));
     if (latest !== pod) this.#fail("one-primary", `${key} of ${pod} is usable after ${latest} won`);
   }
 }

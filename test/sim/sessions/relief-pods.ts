@@ -83,6 +83,9 @@ export class ReliefPod {
   isDead = false;
   /** Whether one of its processes has reported that writes may be lost. */
   hasReportedLoss = false;
+  /** The most work that other pods' requests have queued at it. Valid if no message is lost. */
+  maxLagMs = 0;
+  #waitingRequests = 0;
   readonly #terms = new Map<number, number>();
   readonly #simulation: Simulation;
   readonly #tier: ReliefPods;
@@ -211,7 +214,10 @@ export class ReliefPod {
       this.#simulation.world.nowMs;
     if (target.engine === undefined || (isSilent && message.type === "election")) return;
     const { name: from, life: senderLife } = this.process;
+    if (message.type === "request") target.#waitingRequests += 1;
+    target.maxLagMs = Math.max(target.maxLagMs, target.#waitingRequests * target.process.stepMs);
     this.#simulation.network.post(this.process, target.process, () => {
+      if (message.type === "request") target.#waitingRequests -= 1;
       // A new process has new connections, so nothing responds to a message of the old one.
       if (this.process.life === senderLife) target.handle({ type: "peer", from, message }, this);
     });

@@ -25,7 +25,7 @@
  * - `recovery`: after the faults, every program is served again, also while a node stays dead.
  *   Without a dead node, every member is ready again.
  * - `wait`: a single fault delays calls no longer than is promised, and a planned one fails none.
- * - `overload`: a burst leaves no write with an unknown outcome, and deposes nobody.
+ * - `overload`: a burst leaves no write with an unknown outcome, and deposes only a straggler.
  * - `newest-record`: no store replaces a record by an older one.
  * - `reservation`: revoking a tag finds a reserved key, and no session appears under it later.
  * - `events`: a subscribed front gets the event of each write, or `missed` after it.
@@ -41,7 +41,7 @@ import type { Operation } from "../../linearizability/history.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import type { SimResult } from "../result.ts";
 import { World } from "../world.ts";
-import { type BurstFacts, startBurst } from "./burst.ts";
+import { type BurstFacts, startBurst, stragglerOf } from "./burst.ts";
 import { EventLedger } from "./events.ts";
 import { type Fault, Faults, promisedWaitsMs } from "./faults.ts";
 import { Front } from "./front.ts";
@@ -253,7 +253,11 @@ class Run {
   #elected(partition: number, pod: string, term: number): void {
     this.#simulation.world.note(() => `${pod} wins term ${term} of partition ${partition}`);
     if (this.#burst !== undefined && this.#single === "nothing") {
-      this.#fail("overload", `a burst has deposed the primary of partition ${partition}`);
+      const straggler = stragglerOf(this.#tier, partition);
+      // A straggler gets its partitions back when it has caught up.
+      if (straggler === undefined || ![this.#primaries.of(partition), pod].includes(straggler)) {
+        this.#fail("overload", `a burst has deposed the primary of partition ${partition}`);
+      }
     }
     if (this.#hasWrongClocks) return;
     this.#primaries.elected(partition, pod, term);
