@@ -48,7 +48,8 @@ export function startBurst(
 
 /** The owner that has fallen far behind as a backup, if the other owners have kept up. */
 export function stragglerOf(tier: ReliefPods, partition: number): string | undefined {
-  const lagging = tier.ownersOf(partition).filter(({ maxLagMs }) => maxLagMs > leadMs / 2);
+  // A heartbeat waits in the backlog, and then its votes do, beside the pod's own calls.
+  const lagging = tier.ownersOf(partition).filter(({ maxLagMs }) => maxLagMs > leadMs / 3);
   return lagging.length === 1 ? lagging[0]?.process.name : undefined;
 }
 
