@@ -7,8 +7,9 @@ const ring = "sidecar/sessions/ring/";
  * Each rule of the protocol of shared sessions taken away, with the checker that must notice. Rules
  * whose harm needs a very rare schedule have tests of their own in `test/unit/sidecar`: only owners
  * in sync count for a write; a digest covers terms and expired records; a search lists former tags;
- * the term is checked after a load. So do rules that only shorten waits: the pre-vote; handing
- * back; keeping the votes for running calls; closing a channel whose confirmation is overdue.
+ * the term is checked after a load; a call that cannot start in time is refused. So do rules that
+ * only shorten waits: the pre-vote; handing back; keeping the votes for running calls; closing a
+ * channel whose confirmation is overdue.
  */
 export const sessionsBreaks: readonly SourceBreak[] = [
   {
@@ -349,14 +350,6 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     from: "return isSliceOver || this.#inFlight >= maxInFlight;",
     to: "return false;",
     firstSeed: 4_835,
-  },
-  {
-    name: "late-calls-not-refused",
-    checker: "overload",
-    file: `${engine}relief-engine.ts`,
-    from: "startByMs: nowMs + startWithinMs",
-    to: "startByMs: Infinity",
-    firstSeed: 835,
   },
   {
     name: "renewal-keeps-the-bar",

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { Epoch } from "../../../../../sidecar/sessions/ring/index.ts";
 import { ReliefEngine } from "../../../../../sidecar/sessions/protocol/relief-engine.ts";
+import { partitionOf } from "../../../../../sidecar/sessions/store/records/index.ts";
 import { Disk } from "../../../../sim/sessions/disk.ts";
 import { MemoryStore } from "../../../../sim/sessions/memory-store.ts";
 
@@ -79,4 +80,25 @@ test("an owner that has missed an epoch still rejects a store that was replaced"
   const a = restart("a", left, left, 5);
   deliver("b", restart("b", leaving, joining, 9), a, 0);
   expect(a.isReplaced).toBe(true);
+});
+
+test("a busy primary refuses a call that cannot start within the time that its front gives", () => {
+  const disk = new Disk(new MemoryStore(() => undefined));
+  const alone = { number: 1, members: members("a") };
+  const identity = { self: "a", pod: "a", newGeneration: 100, epoch: alone };
+  const stores = { store: disk.records, terms: disk, state: disk };
+  const lifetime = { ttlMs: 1_000, maxAgeMs: 1_000 };
+  const settings = { partitions: [partitionOf("k")], maxHeldKeys: 1, lifetime, epochMsOf: () => 0 };
+  // It yields after the first call, and is never resumed.
+  const engine = new ReliefEngine({ ...identity, ...stores, ...settings, sliceCalls: 1 }, 0);
+  for (let nowMs = 0; nowMs <= 5_000; nowMs += 250) engine.advance(nowMs);
+  engine.handle({ type: "opened", channel: 1 }, 5_000);
+  const call = { type: "write", key: "k", session: { value: Buffer.of(1) } } as const;
+  for (const id of [1, 2]) {
+    const message = { type: "request", id, call, startWithinMs: 300 } as const;
+    engine.handle({ type: "front", channel: 1, message }, 5_000);
+  }
+  const refusal = { message: { id: 2, result: { type: "overloaded" } } };
+  expect(engine.advance(5_250)).toEqual([]);
+  expect(engine.advance(5_500)).toMatchObject([refusal]);
 });
