@@ -1,11 +1,22 @@
 import { expect, test } from "vitest";
 import type { Epoch } from "../../../../../sidecar/sessions/ring/index.ts";
-import { ReliefEngine } from "../../../../../sidecar/sessions/protocol/relief-engine.ts";
+import {
+  ReliefEngine,
+  type ReliefOptions,
+} from "../../../../../sidecar/sessions/protocol/relief-engine.ts";
 import { partitionOf } from "../../../../../sidecar/sessions/store/records/index.ts";
 import { Disk } from "../../../../sim/sessions/disk.ts";
 import { MemoryStore } from "../../../../sim/sessions/memory-store.ts";
 
 const epoch = { number: 1, members: ["a", "b", "c"].map((nodeId) => ({ nodeId })) };
+
+function engineOn(disk: Disk, options: Partial<ReliefOptions> = {}): ReliefEngine {
+  const identity = { self: "a", pod: "a.1", newGeneration: 100, epoch };
+  const stores = { store: disk.records, terms: disk, state: disk };
+  const lifetime = { ttlMs: 1_000, maxAgeMs: 1_000 };
+  const settings = { partitions: [0], maxHeldKeys: 1, lifetime, epochMsOf: () => 0 };
+  return new ReliefEngine({ ...identity, ...stores, ...settings, ...options }, 0);
+}
 
 test("a pod that has been replaced sends nothing in its member's name, also after a restart", () => {
   const disk = new Disk(new MemoryStore(() => undefined));
@@ -17,19 +28,14 @@ test("a pod that has been replaced sends nothing in its member's name, also afte
     mayLackWrites: false,
     acceptedPod: "a.1",
   });
-  const identity = { self: "a", pod: "a.1", newGeneration: 100, epoch };
-  const stores = { store: disk.records, terms: disk, state: disk };
-  const lifetime = { ttlMs: 1_000, maxAgeMs: 1_000 };
-  const settings = { partitions: [0], maxHeldKeys: 1, lifetime, epochMsOf: () => 0 };
-  const start = () => new ReliefEngine({ ...identity, ...stores, ...settings }, 0);
-  const engine = start();
+  const engine = engineOn(disk);
   expect(engine.advance(0)).not.toEqual([]);
 
   const response = { type: "outdated", call: 1, view: viewWith(6) } as const;
   const message = { type: "response", by: "coordinator", response } as const;
   engine.handle({ type: "peer", from: "b", message }, 1);
   expect(engine.advance(1_000)).toEqual([]);
-  expect(start().advance(0)).toEqual([]);
+  expect(engineOn(disk).advance(0)).toEqual([]);
 });
 
 const members = (...names: string[]) => names.map((nodeId) => ({ nodeId }));
@@ -42,11 +48,7 @@ function restart(self: string, saved: Epoch, configured: Epoch, generationOfA: n
   const disk = new Disk(new MemoryStore(() => undefined));
   const view = { epoch: saved, generations: new Map([["a", generationOfA]]) };
   disk.save({ generation: 5, view, inSync: [0], mayLackWrites: false, acceptedPod: self });
-  const identity = { self, pod: self, newGeneration: 100, epoch: configured };
-  const stores = { store: disk.records, terms: disk, state: disk };
-  const lifetime = { ttlMs: 1_000, maxAgeMs: 1_000 };
-  const settings = { partitions: [0], maxHeldKeys: 1, lifetime, epochMsOf: () => 0 };
-  return new ReliefEngine({ ...identity, ...stores, ...settings }, 0);
+  return engineOn(disk, { self, pod: self, epoch: configured });
 }
 
 /** Has a pod send its heartbeats, copy requests and a search, and delivers those for member a. */
@@ -85,12 +87,8 @@ test("an owner that has missed an epoch still rejects a store that was replaced"
 test("a busy primary refuses a call that cannot start within the time that its front gives", () => {
   const disk = new Disk(new MemoryStore(() => undefined));
   const alone = { number: 1, members: members("a") };
-  const identity = { self: "a", pod: "a", newGeneration: 100, epoch: alone };
-  const stores = { store: disk.records, terms: disk, state: disk };
-  const lifetime = { ttlMs: 1_000, maxAgeMs: 1_000 };
-  const settings = { partitions: [partitionOf("k")], maxHeldKeys: 1, lifetime, epochMsOf: () => 0 };
   // It yields after the first call, and is never resumed.
-  const engine = new ReliefEngine({ ...identity, ...stores, ...settings, sliceCalls: 1 }, 0);
+  const engine = engineOn(disk, { epoch: alone, partitions: [partitionOf("k")], sliceCalls: 1 });
   for (let nowMs = 0; nowMs <= 5_000; nowMs += 250) engine.advance(nowMs);
   engine.handle({ type: "opened", channel: 1 }, 5_000);
   const call = { type: "write", key: "k", session: { value: Buffer.of(1) } } as const;

@@ -264,7 +264,10 @@ test("an owner that restarts with an older configuration stays in the epoch that
   expect(ownerOf("relief-0", older, fullStore(0).store, { saved }).epoch).toEqual(view.epoch);
 });
 
-test("after a power cut an owner's generation grows, even if its clock was set back", () => {
+test.each([
+  ["a reboot", true],
+  ["a power cut", false],
+])("after %s an owner's generation grows, even if its clock was set back", (_, hasAllCommits) => {
   const view = { epoch: { number: 1, members: members(3) }, generations: new Map() };
   const last = {
     generation: 500,
@@ -274,10 +277,14 @@ test("after a power cut an owner's generation grows, even if its clock was set b
     mayLackWrites: false,
   };
   const save = vi.fn<(state: OwnerState) => void>();
-  ownerOf("relief-0", view.epoch, fullStore(0).store, { last, hasAllCommits: false, save });
+  ownerOf("relief-0", view.epoch, fullStore(0).store, { last, hasAllCommits, save });
   const [state] = save.mock.lastCall ?? [];
   expect(state?.generation).toBeGreaterThan(last.generation);
-  expect(state).toMatchObject({ inSync: [], acceptedPod: undefined, mayLackWrites: true });
+  expect(state).toMatchObject({
+    inSync: [],
+    acceptedPod: undefined,
+    mayLackWrites: !hasAllCommits,
+  });
 });
 
 test("an owner does not respond to a non-member that names a newer store of its member", () => {
