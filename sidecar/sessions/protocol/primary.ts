@@ -16,8 +16,8 @@
  * - The channels take turns, so that the burst of one front does not hold up the others.
  * - A call that cannot start within the time that its front has given it is refused.
  *
- * Nothing waits for a *straggler*, an owner that is slower than a majority, or one slow pod would
- * set the pace of the tier. So its backlog may grow until its own terms lapse, and others lead.
+ * A *straggler* is an owner that is slower than the quorum. Writes do not wait for it, because it
+ * would set the pace of the tier. So its backlog may grow until it loses its own partitions.
  */
 import { laterStamp, noStamp } from "../../../runtime/pure/stamp.ts";
 import { partitionOf } from "../store/records/index.ts";

@@ -40,8 +40,8 @@
  *
  * **A clock that was set back.** After a reboot of all members, none of them knows that a pod which
  * still runs has been replaced, and that pod remembers their former generations. So a new store
- * takes a generation above the last one in its file, whatever the date. Only if all members have
- * lost their files too, nothing but the date keeps such a pod out.
+ * takes a generation above the last one in its file, whatever the date. If all members have lost
+ * their files too, only the date fences such a pod.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { AntiEntropy, type AntiEntropyRequest } from "./anti-entropy.ts";
