@@ -146,6 +146,7 @@ export class PushDelivery {
   /** The ticket of the last item that was released because the route was missing. */
   #lastReleased = "";
   #running: Promise<void> | undefined;
+  #onSlotFree: (() => void) | undefined;
 
   /** @param budgets shared by all deliveries of the sidecar. */
   constructor(target: PushTarget, components: PushComponents, budgets: PushBudgets) {
@@ -298,7 +299,10 @@ export class PushDelivery {
         memory.response.close();
       });
     this.#deliveries.set(delivery, controller);
-    void delivery.then(() => this.#deliveries.delete(delivery));
+    void delivery.then(() => {
+      this.#deliveries.delete(delivery);
+      this.#onSlotFree?.();
+    });
   }
 
   async #settle(
@@ -419,15 +423,14 @@ export class PushDelivery {
     return exchange(push, this.#components.timers);
   }
 
-  /** Waits for a free slot. */
+  /** A race of the deliveries would stay attached to each long one, once for every short one. */
   async #untilSlotIsFree(stop: AbortSignal): Promise<void> {
-    const stopped = Promise.withResolvers<void>();
-    const resolve = (): void => {
-      stopped.resolve();
-    };
-    stop.addEventListener("abort", resolve, { once: true });
-    await Promise.race([...this.#deliveries.keys(), stopped.promise]);
-    stop.removeEventListener("abort", resolve);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const wake = (): void => resolve();
+    this.#onSlotFree = wake;
+    stop.addEventListener("abort", wake);
+    await promise;
+    stop.removeEventListener("abort", wake);
   }
 
   #pause(delayMs: number): Promise<void> {

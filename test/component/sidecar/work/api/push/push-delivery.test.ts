@@ -1,5 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { queryObjects } from "node:v8";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { ReleaseCause } from "../../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { apiMetrics } from "../../../../../../sidecar/http/metrics.ts";
@@ -136,6 +137,22 @@ describe("a delivery", () => {
     await eventually(() => turns.length === 5);
     await delivery.close(1_000);
     expect(new Set(turns).size).toBe(5);
+  });
+
+  test("leaves nothing in memory that is attached to a longer delivery", async () => {
+    const app = await application((_request, response, body) => {
+      if (!body.includes('"a"')) response.end();
+    });
+    const { node } = deliverTo(app.port, { concurrency: 2 });
+    await node.add("pictures", job, {});
+    const promisesAfter = async (count: number): Promise<number> => {
+      const total = node.settled.length + count;
+      for (let added = 0; added < count; added++) await node.add("pictures", new Uint8Array(), {});
+      await eventually(() => node.settled.length === total);
+      return queryObjects(Promise, { format: "count" });
+    };
+    const before = await promisesAfter(1);
+    expect((await promisesAfter(90)) - before).toBeLessThan(45);
   });
 
   test("is rejected on 4xx, and fails and is retried on 5xx", async () => {
