@@ -244,7 +244,7 @@ export class RigDemand {
   /** Confirms the last limit. */
   creditTaken(): CapabilityEffect[] {
     const credits = this.received("credit");
-    const revision = credits.at(-1)?.revision ?? 0;
+    const revision = credits.at(-1)?.revision ?? 0n;
     return this.send({ case: "creditTaken", value: { revision, delivered: 0n } });
   }
 

@@ -263,7 +263,7 @@ export class RigProvider {
   credit(by: number): DemandEffect[] {
     this.#limit += by;
     this.#revision += 1;
-    const value = { limit: BigInt(this.#limit), revision: this.#revision };
+    const value = { limit: BigInt(this.#limit), revision: BigInt(this.#revision) };
     return this.send({ case: "credit", value });
   }
 

@@ -132,17 +132,17 @@ export function readLease(from: WireReader, end: number): pb.Lease {
 
 export function writeCredit(to: WireWriter, it: Init<pb.Credit>): number {
   const end = to.size;
-  if (it.revision !== undefined && it.revision !== 0) to.uint32(16, it.revision);
+  if (it.revision !== undefined && it.revision !== 0n) to.uint64(16, it.revision);
   if (it.limit !== undefined && it.limit !== 0n) to.uint64(8, it.limit);
   return to.size - end;
 }
 
 export function readCredit(from: WireReader, end: number): pb.Credit {
   from.count(2);
-  const it: pb.Credit = { $typeName: "spillway.work.v1.Credit", limit: 0n, revision: 0 };
+  const it: pb.Credit = { $typeName: "spillway.work.v1.Credit", limit: 0n, revision: 0n };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.limit = from.uint64(); break;
-    case 16: it.revision = from.uint32(); break;
+    case 16: it.revision = from.uint64(); break;
     default: from.skip(tag);
   }
   return it;
@@ -579,15 +579,15 @@ export function readBacklog(from: WireReader, end: number): pb.Backlog {
 export function writeCreditTaken(to: WireWriter, it: Init<pb.CreditTaken>): number {
   const end = to.size;
   if (it.delivered !== undefined && it.delivered !== 0n) to.uint64(16, it.delivered);
-  if (it.revision !== undefined && it.revision !== 0) to.uint32(8, it.revision);
+  if (it.revision !== undefined && it.revision !== 0n) to.uint64(8, it.revision);
   return to.size - end;
 }
 
 export function readCreditTaken(from: WireReader, end: number): pb.CreditTaken {
   from.count(2);
-  const it: pb.CreditTaken = { $typeName: "spillway.work.v1.CreditTaken", revision: 0, delivered: 0n };
+  const it: pb.CreditTaken = { $typeName: "spillway.work.v1.CreditTaken", revision: 0n, delivered: 0n };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 8: it.revision = from.uint32(); break;
+    case 8: it.revision = from.uint64(); break;
     case 16: it.delivered = from.uint64(); break;
     default: from.skip(tag);
   }

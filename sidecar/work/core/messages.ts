@@ -55,6 +55,10 @@ export function providersOf(counts: {
 export function credit(limit: number, revision: number): ToDemand {
   return toDemand({
     case: "credit",
-    value: { $typeName: "spillway.work.v1.Credit", limit: BigInt(limit), revision },
+    value: {
+      $typeName: "spillway.work.v1.Credit",
+      limit: BigInt(limit),
+      revision: BigInt(revision),
+    },
   });
 }

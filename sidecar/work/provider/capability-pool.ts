@@ -284,7 +284,7 @@ export class CapabilityPool {
         channel.backlog = kind.value.ready;
         return;
       case "creditTaken":
-        if (kind.value.revision === channel.revision) channel.loweredFrom = undefined;
+        if (Number(kind.value.revision) === channel.revision) channel.loweredFrom = undefined;
         return;
       case "providers":
         updateProviderCounts(channel.target, kind.value);

@@ -108,11 +108,12 @@ export function handleMessage(
 
 function handleCredit(state: DemandState, from: Arrival, credit: Credit): void {
   const { channel } = from;
-  if (credit.revision <= channel.revision) {
+  const revision = Number(credit.revision);
+  if (revision <= channel.revision) {
     closeMalformed(state, channel, "a Credit revision that does not grow", from.nowMs);
     return;
   }
-  channel.revision = credit.revision;
+  channel.revision = revision;
   // This Credit crossed the message that revoked the admission. A guest gets no items.
   if (channel.phase !== "admitted") return;
   const limit = Number(credit.limit);

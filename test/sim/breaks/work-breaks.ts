@@ -133,7 +133,7 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "credit-lost",
     checker: "liveness",
     file: "sidecar/work/provider/capability-pool.ts",
-    from: "if (kind.value.revision === channel.revision) channel.loweredFrom = undefined;",
+    from: "if (Number(kind.value.revision) === channel.revision) channel.loweredFrom = undefined;",
     to: "",
   },
   {

@@ -161,7 +161,7 @@ describe("a channel that closes in the same tick as its settlements", () => {
     const { rig, left } = twoProviders(1);
     const effects = rig.tick(() => {
       left.complete();
-      left.send({ case: "credit", value: { limit: 1n, revision: 0 } });
+      left.send({ case: "credit", value: { limit: 1n, revision: 0n } });
     });
     expect(orderOf(effects, left.channel)).toEqual(["settled", "closeChannel"]);
   });

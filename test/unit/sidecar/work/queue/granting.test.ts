@@ -33,7 +33,7 @@ describe("credit", () => {
     const worker = rig.provider("worker-0", 3);
     rig.add();
     const [answer] = sentTo(worker.credit(-2), worker.channel);
-    expect(answer).toMatchObject({ case: "creditTaken", value: { revision: 2, delivered: 1n } });
+    expect(answer).toMatchObject({ case: "creditTaken", value: { revision: 2n, delivered: 1n } });
     rig.add();
     expect(worker.deliveries()).toHaveLength(1);
     worker.credit(1);

@@ -203,7 +203,7 @@ describe("protocol enforcement", () => {
       "a revision that does not grow",
       (channel: RigProvider) => {
         channel.hello();
-        channel.send({ case: "credit", value: { limit: 1n, revision: 0 } });
+        channel.send({ case: "credit", value: { limit: 1n, revision: 0n } });
       },
     ],
     [

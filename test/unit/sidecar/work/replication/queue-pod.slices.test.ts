@@ -47,7 +47,7 @@ describe("a takeover in slices", () => {
 
   test("a lease lasts a whole duration from the end of the restore", () => {
     const rig = longQueue();
-    rig.connectWorker()({ case: "credit", value: { limit: 1n, revision: 1 } });
+    rig.connectWorker()({ case: "credit", value: { limit: 1n, revision: 1n } });
     rig.set("ended", "a");
     waitForPrimary(rig, "c");
     rig.wait(4_500);

@@ -12,7 +12,7 @@ function toWorker(rig: PodsRig) {
 /** A worker gets and starts this many items. */
 function work(rig: PodsRig, count: number) {
   const say = rig.connectWorker();
-  say({ case: "credit", value: { limit: BigInt(count), revision: 1 } });
+  say({ case: "credit", value: { limit: BigInt(count), revision: 1n } });
   const items = toWorker(rig).flatMap((it) => (it.case === "deliver" ? it.value.items : []));
   const leases = items.slice(-count).flatMap(({ lease }) => lease ?? []);
   say({ case: "started", value: { leases } });

@@ -58,7 +58,7 @@ function useQueue(rig: PodsRig): void {
   for (const next of ["stopping", "ended", undefined] as const) {
     const say = rig.connectWorker();
     const earlier = rig.all("send").length;
-    say({ case: "credit", value: { limit: 4n, revision: 1 } });
+    say({ case: "credit", value: { limit: 4n, revision: 1n } });
     const [done, failed, dead] = rig
       .all("send")
       .slice(earlier)

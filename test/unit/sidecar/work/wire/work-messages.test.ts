@@ -4,6 +4,7 @@ import {
   ToDemandSchema,
   ToProviderSchema,
 } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { credit } from "../../../../../sidecar/work/core/messages.ts";
 import {
   decodeToDemand,
   decodeToProvider,
@@ -26,6 +27,15 @@ describe("work messages", () => {
     const decoded = decodeToDemand(came);
     came.fill(0);
     expect(decoded).toEqual({ ok: true, value: create(ToDemandSchema, { kind }) });
+  });
+
+  test("carries the credit of a channel that has run at full rate for ten years", () => {
+    const count = 10 * 365 * 86_400 * 100_000;
+    const given = credit(count, count);
+    expect(decodeToDemand(encodeToDemand(given))).toEqual({ ok: true, value: given });
+    const value = { revision: BigInt(count), delivered: BigInt(count) };
+    const taken = create(ToProviderSchema, { kind: { case: "creditTaken", value } });
+    expect(decodeToProvider(encodeToProvider(taken))).toEqual({ ok: true, value: taken });
   });
 
   test("refuses a message that exceeds a limit", () => {
