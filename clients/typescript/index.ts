@@ -72,7 +72,7 @@ export type { SessionEvent, SessionListener, SessionSubject } from "./sessions/s
 export type { TierSessionEvent, TierSessionListener } from "./sessions/tier-events.ts";
 export type { RelayOptions } from "./sessions/relay-node.ts";
 export type { LruOptions, SessionCacheOptions, TierPlace } from "./sessions/session-options.ts";
-export type { ListOptions, SetOptions } from "./sessions/set-options.ts";
+export type { InheritedTag, ListOptions, SetOptions } from "./sessions/set-options.ts";
 export type {
   SearchOptions,
   SearchReducer,

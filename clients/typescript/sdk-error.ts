@@ -34,7 +34,9 @@ export type SdkErrorCode =
   | "INVALID_ID"
   /** The session is too large for the table. Its id, value and tags count. */
   | "SESSION_TOO_LARGE"
-  /** The id was revoked. Write the session with a new id. */
+  /**
+   * The id was revoked, or a tag that the session has had. Sign the user in again, with a new id.
+   */
   | "ID_REVOKED"
   /**
    * Others kept changing the session while `update` tried to write it, or it has changed since this

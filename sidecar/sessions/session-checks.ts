@@ -6,7 +6,9 @@ import { maxDurationMs } from "../../runtime/index.ts";
 import { apiLimits } from "../http/limits.ts";
 import { type Refusal, refusal, type Result } from "../refusals/refusal.ts";
 import { handlePattern } from "./session-handles.ts";
-import type { SessionsToRevoke } from "./session-values.ts";
+import type { InheritedTag, SessionsToRevoke } from "./session-values.ts";
+import { maxFormerTags } from "./store/records/index.ts";
+import { parseHex64 } from "./table/index.ts";
 
 const handleRegExp = new RegExp(handlePattern);
 
@@ -60,6 +62,25 @@ export function validateVersion(version: string, fieldPath: string): Result<stri
   }
   if (/^0+$/.test(version)) return refusal("VERSION_CONFLICT", "No session has the version 0.");
   return { ok: true, value: version };
+}
+
+/** The tags that a write inherits. Refusals: as for `validateVersion`. */
+export function validateInherits(
+  given: readonly Readonly<Record<keyof InheritedTag, string>>[],
+): Result<readonly InheritedTag[]> {
+  if (given.length > maxFormerTags) {
+    const detail = `inherits names ${given.length} tags; at most ${maxFormerTags}.`;
+    return invalid({ detail, fieldPath: "inherits", bound: maxFormerTags, value: given.length });
+  }
+  const checks = given.flatMap(({ tag, id, version }) => [
+    validateIdOrTag(tag, "inherits.tag"),
+    validateIdOrTag(id, "inherits.id"),
+    validateVersion(version, "inherits.version"),
+  ]);
+  const refused = checks.find((it) => !it.ok);
+  if (refused !== undefined) return refused;
+  const value = given.map(({ tag, id, version }) => ({ tag, id, version: parseHex64(version) }));
+  return { ok: true, value };
 }
 
 /** Which sessions a revocation names. Refusal: INVALID_ARGUMENT. */

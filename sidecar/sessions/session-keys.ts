@@ -41,6 +41,11 @@ export class SessionKeys {
     return this.#keyOf(Buffer.concat([Buffer.of(0xff), Buffer.from(tag)]), this.forTag(tag));
   }
 
+  /** The key of a tag's fence (inheritance.ts). UTF-8 has no byte 0xfc either. */
+  forFence(tag: string): Buffer {
+    return this.#keyOf(Buffer.concat([Buffer.of(0xfc), Buffer.from(tag)]), this.forTag(tag));
+  }
+
   /** The key of the tier's index definitions. No tag is empty, so no revocation has it. */
   forIndexes(): Buffer {
     return this.#keyOf(Buffer.of(0xff), Buffer.alloc(8));

@@ -11,7 +11,7 @@ export const versionConflict = refusal(
 );
 export const revokedId = refusal(
   "ID_REVOKED",
-  "The id was revoked. Write the session with a new id.",
+  "The id was revoked, or a tag that the session has had. Sign the user in again, with a new id.",
 );
 export const invalidCursor = refusal(
   "INVALID_ARGUMENT",

@@ -1,4 +1,5 @@
 /** The arguments, results and events of the calls in session-service.ts. */
+import type { Stamp } from "../../runtime/pure/stamp.ts";
 import type { EventKind } from "./protocol/messages.ts";
 
 /** The result of a read. */
@@ -15,6 +16,16 @@ export interface SessionView {
   readonly source: "front" | "relief" | "stale";
 }
 
+/** A tag, and the session that last had it. */
+export interface InheritedTag {
+  /** The tag, which may also come from `redis.tags`. */
+  readonly tag: string;
+  /** The id of that session. Unless it is the id of the write, delete that session first. */
+  readonly id: string;
+  /** Its version when it had the tag. */
+  readonly version: Stamp;
+}
+
 /** A session to be written. */
 export interface SessionToWrite {
   readonly value: Uint8Array;
@@ -24,6 +35,8 @@ export interface SessionToWrite {
   readonly maxAgeMs?: number;
   /** As in the message `WriteSession`. */
   readonly renew?: boolean;
+  /** As in the message `WriteSession`. */
+  readonly inherits?: readonly InheritedTag[];
   /**
    * The tags by which the session can be revoked, such as its user: 0 … 4, each 1 … 255 bytes of
    * UTF-8. Absent: as before, or none for a new session.

@@ -10,6 +10,7 @@ import {
   type TestSession,
 } from "../support/session-apps.ts";
 import { eventually } from "../support/eventually.ts";
+import { testRevocationRaces } from "../support/revocation-races.ts";
 import { shmTable } from "../support/shm-folder.ts";
 
 const minuteMs = 60_000;
@@ -286,6 +287,70 @@ describe.each([
     expect(await get("/me")).toEqual({ user: "bea" });
   });
 
+  describe.each([false, true])("with compareAndSet %s", (compareAndSet) => {
+    const setUp = () => {
+      const sessions = opened();
+      return { sessions, compareAndSet, revoke: (tag: string) => sessions.revoke({ tag }) };
+    };
+    testRevocationRaces(start, setUp, 60);
+  });
+
+  test.each([false, true])(
+    "take a revoked user back only after a fresh start: compareAndSet %s",
+    async (compareAndSet) => {
+      const sessions = opened();
+      const changePassword: Routes[string] = async (session) => {
+        await session.renew();
+        await sessions.revoke({ tag: "ann" });
+        session.data.user = "ann";
+        const code = await saveLate(session);
+        await session.startFresh();
+        session.data.user = "ann";
+        return code;
+      };
+      const { get } = await signedIn({ "/change": changePassword }, { sessions, compareAndSet });
+      expect(await get("/change")).toBe("ENOENT");
+      expect(await get("/me")).toEqual({ user: "ann" });
+    },
+  );
+
+  test("are ended by a fresh start", async () => {
+    const { sessions, id, get } = await signedIn({ "/fresh": (session) => session.startFresh() });
+    await get("/fresh");
+    expect(await sessions.get(id)).toBeUndefined();
+  });
+
+  test("can be used without their user after a regeneration and a revocation", async () => {
+    const sessions = opened();
+    const leave: Routes[string] = async (session) => {
+      await session.renew();
+      await sessions.revoke({ tag: "ann" });
+      session.data.note = "goodbye";
+    };
+    const { get } = await signedIn({ "/leave": leave }, { sessions });
+    await get("/leave");
+    expect(await get("/me")).toEqual({ note: "goodbye" });
+  });
+
+  test("are regenerated with their user although they are older than `tagsOf`", async () => {
+    const { sessions, browser } = await signedIn({}, { tagsOf: () => [] });
+    await sessions.revoke({ tag: "ann" });
+    const url = await start({ sessions }, routes);
+    await browser.get(`${url}/sign-in`);
+    expect(await browser.get(`${url}/me`)).toEqual({ user: "ann" });
+  });
+
+  test("stay destroyed if the request has not awaited the save of a regenerated one", async () => {
+    const { sessions, get } = await signedIn({
+      "/hasty": async (session) => {
+        await session.renewWithUser();
+        await Promise.all([saveLate(session), session.destroy()]);
+      },
+    });
+    await get("/hasty");
+    expect(await sessions.list({ tag: "ann" })).toEqual([]);
+  });
+
   test("start their maximum age again at sign-in", async () => {
     vi.useFakeTimers({ toFake: ["Date"] });
     onTestFinished(() => void vi.useRealTimers());
@@ -404,4 +469,21 @@ describe.each(["save", "renew"] as const)("when Fastify has checked a session fo
     expect(await browser.get(`${url}/late`)).toBe("ENOENT");
     expect((await sessions.get(id))?.toString()).toBe(left);
   });
+});
+
+test("a session of Express also descends from one that its request has destroyed", async () => {
+  const [sessions, browser] = [opened(), new Browser()];
+  const rotate: Routes[string] = async (session) => {
+    const destroyed = session.data as unknown as { regenerate(done: () => void): void };
+    await session.destroy();
+    await sessions.revoke({ tag: "ann" });
+    await new Promise<void>((resolve) => destroyed.regenerate(resolve));
+    session.data.user = "ann";
+    const code = await saveLate(session);
+    delete session.data.user;
+    return code;
+  };
+  const url = await startExpress({ sessions }, { ...routes, "/rotate": rotate });
+  await browser.get(`${url}/sign-in`);
+  expect(await browser.get(`${url}/rotate`)).toBe("ENOENT");
 });

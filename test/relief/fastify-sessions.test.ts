@@ -32,8 +32,8 @@ async function signedIn(more: (signOutEverywhere: () => Promise<unknown>) => Rou
 test("a user who changes her password stays signed in at that browser", async () => {
   const get = await signedIn((signOutEverywhere) => ({
     "/change": async (session) => {
-      await session.renew();
       await signOutEverywhere();
+      await session.startFresh();
       session.data.user = "ann";
     },
   }));

@@ -34,12 +34,17 @@ declare module "fastify" {
 /** A request's session, with an interface that is common to both frameworks. */
 export interface TestSession {
   readonly id: string;
+  /** What follows the question mark in the address. */
+  readonly query: string;
   /** The session as it is now: another object after `renew` and `reload`. */
   readonly data: SessionFields & {
     readonly cookie: { maxAge?: number | undefined; expires?: Date | null | undefined };
   };
   /** Makes a new one, as at a sign-in. Fastify keeps the id, and counts generations. */
   renew(): Promise<void>;
+  /** Renews it, and carries the user over in the usual way of the framework. */
+  renewWithUser(): Promise<void>;
+  startFresh(): Promise<void>;
   save(): Promise<void>;
   reload(): Promise<void>;
   destroy(): Promise<void>;
@@ -72,7 +77,7 @@ export const startExpress: StartApp = async ({ maxAge, ...options }, routes) => 
   app.use(expressSession({ store, secret, ...rules }));
   for (const [path, route] of Object.entries(routes)) {
     app.get(path, async (request, response) => {
-      response.json((await route(ofExpress(request))) ?? null);
+      response.json((await route(ofExpress(request, store))) ?? null);
     });
   }
   const server = app.listen(0, "127.0.0.1");
@@ -84,7 +89,7 @@ export const startExpress: StartApp = async ({ maxAge, ...options }, routes) => 
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 };
 
-function ofExpress(request: Request): TestSession {
+function ofExpress(request: Request, store: ExpressStore): TestSession {
   const call = (name: "regenerate" | "save" | "reload" | "destroy"): Promise<void> =>
     promisify((done: (error: unknown) => void) => request.session[name](done))();
   return {
@@ -94,7 +99,14 @@ function ofExpress(request: Request): TestSession {
     get data() {
       return request.session;
     },
+    query: request.url.split("?")[1] ?? "",
     renew: () => call("regenerate"),
+    renewWithUser: async () => {
+      const { cookie: _cookie, ...data } = request.session;
+      await call("regenerate");
+      Object.assign(request.session, data);
+    },
+    startFresh: () => store.startFreshSession(request),
     save: () => call("save"),
     reload: () => call("reload"),
     destroy: () => call("destroy"),
@@ -115,14 +127,14 @@ export const startFastify: StartApp = async ({ maxAge, ...options }, routes) => 
   });
   for (const [path, route] of Object.entries(routes)) {
     app.get(path, async (request, reply) => {
-      const body = (await route(ofFastify(request))) ?? null;
+      const body = (await route(ofFastify(request, store))) ?? null;
       return reply.type("application/json").send(JSON.stringify(body));
     });
   }
   return app.listen({ port: 0, host: "127.0.0.1" });
 };
 
-function ofFastify(request: FastifyRequest): TestSession {
+function ofFastify(request: FastifyRequest, store: FastifyStore): TestSession {
   return {
     get id() {
       return request.session.sessionStoreId;
@@ -130,7 +142,10 @@ function ofFastify(request: FastifyRequest): TestSession {
     get data() {
       return request.session;
     },
+    query: request.url.split("?")[1] ?? "",
     renew: () => request.session.regenerate(),
+    renewWithUser: () => request.session.regenerate(["user"]),
+    startFresh: () => store.startFreshSession(request),
     save: () => request.session.save(),
     reload: () => request.session.reload(),
     destroy: () => request.session.destroy(),

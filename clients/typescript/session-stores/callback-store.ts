@@ -1,6 +1,12 @@
 import { setImmediate } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { SdkError, type SessionCacheManager, type SetOptions } from "../index.ts";
+import {
+  SdkError,
+  type SessionCacheManager,
+  type SessionVersion,
+  type SetOptions,
+} from "../index.ts";
+import { Ancestry } from "./ancestry.ts";
 import { markAsRead, type Origin, originOf } from "./origin.ts";
 import {
   type ExpiryAtRead,
@@ -43,6 +49,14 @@ export interface Generation {
   readonly predecessor: unknown;
 }
 
+/** What differs between the frameworks. */
+interface Framework {
+  /** The request to which a session belongs, if it has one. */
+  readonly requestOf?: (session: object) => object | undefined;
+  /** How the cookie of a new session is interpreted; see `cookieTtl`. */
+  readonly newCookieExpiry?: ExpiryAtRead;
+}
+
 interface Write {
   readonly value: string;
   readonly options: SetOptions;
@@ -66,13 +80,13 @@ export class CallbackStore<Data extends SessionData> {
   readonly #sessions: SessionCacheManager;
   readonly #isStrict: boolean;
   readonly #newCookieExpiry: ExpiryAtRead | undefined;
+  readonly #requestOf: Framework["requestOf"];
+  /** The last save of each id, while it is in flight. */
+  readonly #saves = new Map<string, Promise<void>>();
   #tickEnd: Promise<void> | undefined;
 
-  /**
-   * @param newCookieExpiry how the cookie of a new session is interpreted; see `cookieTtl`.
-   * @throws {SdkError} `INVALID_OPTION`.
-   */
-  constructor(options: SpillwayStoreOptions<Data>, newCookieExpiry?: ExpiryAtRead) {
+  /** @throws {SdkError} `INVALID_OPTION`. */
+  constructor(options: SpillwayStoreOptions<Data>, { requestOf, newCookieExpiry }: Framework = {}) {
     // Untyped programs may pass the options of another store.
     const given: Partial<SpillwayStoreOptions<Data>> | undefined = options;
     if (typeof given?.sessions?.getEntry !== "function") {
@@ -83,6 +97,7 @@ export class CallbackStore<Data extends SessionData> {
     this.#sessions = options.sessions;
     this.#isStrict = options.compareAndSet === true;
     this.#newCookieExpiry = newCookieExpiry;
+    this.#requestOf = requestOf;
   }
 
   /** Reads a session. The callback gets undefined if there is none. */
@@ -95,7 +110,12 @@ export class CallbackStore<Data extends SessionData> {
    * error.
    */
   set(id: string, session: Data, callback: Done = noop): void {
-    callBack(this.#save(id, session), callback);
+    const saved = this.#save(id, session);
+    this.#saves.set(id, saved);
+    callBack(saved, (error) => {
+      if (this.#saves.get(id) === saved) this.#saves.delete(id);
+      callback(error);
+    });
   }
 
   /** Extends a session's lifetime, if the session still exists. */
@@ -103,12 +123,10 @@ export class CallbackStore<Data extends SessionData> {
     callBack(this.#touch(id, session), callback);
   }
 
-  /** Deletes a session. */
+  /** Deletes a session. It waits for a save that has begun, which could create it again. */
   destroy(id: string, callback: Done = noop): void {
-    callBack(
-      this.#sessions.delete(id).then(() => undefined),
-      callback,
-    );
+    const remove = async (): Promise<void> => void (await this.#sessions.delete(id));
+    callBack(this.#saves.get(id)?.then(remove, remove) ?? remove(), callback);
   }
 
   /**
@@ -121,14 +139,31 @@ export class CallbackStore<Data extends SessionData> {
     const origin = originOf(session, id);
     let mayRenew = false;
     const retired = origin.runInOrder(async () => {
-      const read = await this.#tagsIn(origin.value, session);
-      mayRenew = read.length === 0;
-      const entry = mayRenew ? undefined : await this.#sessions.getEntry(id);
+      await this.#recordDroppedTags(origin, session);
+      mayRenew = (await this.#tagsIn(origin.value, session)).length === 0;
+      try {
+        await this.#prepareAncestor(origin, session);
+      } catch (error) {
+        // Programs also regenerate a session to sign its user out.
+        await this.#sessions.delete(id);
+        throw error;
+      }
       const existed = await this.#sessions.delete(id);
-      if (await this.#lacksAny(read, existed ? entry?.value : undefined, session)) throw ended();
+      if (!existed && !mayRenew) throw ended();
       mayRenew = true;
     });
     callBack(retired, (error) => callback(error, mayRenew));
+  }
+
+  /** Like `retire`, for a session that its own request has already destroyed or unset. */
+  retireDestroyed(id: string, session: Data, callback: Done): void {
+    const origin = originOf(session, id);
+    const retired = origin.runInOrder(async () => {
+      origin.value = undefined;
+      await this.#recordDroppedTags(origin, session);
+      await this.#sessions.delete(id);
+    });
+    callBack(retired, callback);
   }
 
   /** Writes like `set`, but fails with `ENOENT` unless the stored session is of the generation. */
@@ -148,6 +183,7 @@ export class CallbackStore<Data extends SessionData> {
     session.cookie.expires = currentExpiry(session.cookie, entry.ttlMs);
     const origin = markAsRead(session, id);
     origin.expiry = { readAtMs: Date.now(), expiresAtMs: session.cookie.expires?.getTime() };
+    origin.read = entry;
     origin.version = entry.version;
     origin.value = entry.value;
     origin.snapshot = snapshotSession(session);
@@ -172,6 +208,8 @@ export class CallbackStore<Data extends SessionData> {
       // changes.
       if (origin.snapshot?.members === snapshot.members && (isSameCookie || !this.#isStrict)) {
         await this.#extend(origin, session.cookie, isSameCookie);
+      } else if (this.#mayInherit(origin, session, generation)) {
+        await this.#writeDescendant(origin, session, { value, options, generation });
       } else {
         await this.#write(origin, session, { value, options, generation });
       }
@@ -187,62 +225,129 @@ export class CallbackStore<Data extends SessionData> {
     origin.version ??= entry.version;
   }
 
-  async #write(origin: Origin, session: Data, write: Write): Promise<void> {
+  /** It is false for the usual save, which is the only one of its request. */
+  #mayInherit(origin: Origin, session: Data, generation: Generation | undefined): boolean {
+    const hasSaved = origin.read !== undefined && origin.value !== origin.read.value;
+    return hasSaved || generation?.isEnding === true || Ancestry.exists(this.#ownerOf(session));
+  }
+
+  #ownerOf(session: Data): object {
+    return this.#requestOf?.(session) ?? session;
+  }
+
+  /** Adds the tags to the ancestry that the request has read, and has removed by a save. */
+  async #recordDroppedTags({ id, read, value }: Origin, session: Data): Promise<void> {
+    if (read === undefined || value === read.value) return;
+    const [had, has] = [
+      await this.#tagsIn(read.value, session),
+      await this.#tagsIn(value, session),
+    ];
+    const dropped = had.filter((tag) => !has.includes(tag));
+    Ancestry.of(this.#ownerOf(session)).addRead(dropped, id, read.version);
+  }
+
+  /**
+   * Adds a session's tags to the ancestry before it is regenerated, or fails if it has lost one.
+   * The session is written again for that. It may be older than `tagsOf` or about to expire, and
+   * nobody could then tell whether its tags were revoked.
+   */
+  async #prepareAncestor(origin: Origin, session: Data): Promise<void> {
+    const { id } = origin;
+    const tags = await this.#tagsIn(origin.value, session);
+    if (tags.length === 0) return;
+    for (let attempt = 0; attempt < maxGenerationAttempts; attempt += 1) {
+      const entry = await this.#sessions.getEntry(id);
+      if (entry === undefined || (await this.#lacksAny(tags, entry.value, session))) throw ended();
+      const options = { tags: this.#statedTagsIn(entry.value, session) };
+      const version = await this.#sessions.compareAndSet(id, entry.version, entry.value, options);
+      if (version === undefined) continue;
+      if (isDeepStrictEqual(origin.version, entry.version)) origin.version = version;
+      Ancestry.of(this.#ownerOf(session)).addStored(tags, id, version);
+      return;
+    }
+    throw conflict();
+  }
+
+  /** Fails with `ENOENT` if the write brings back a tag that was revoked (ancestry.ts). */
+  async #writeDescendant(origin: Origin, session: Data, write: Write): Promise<void> {
+    const { renew = false } = write.options;
+    await this.#recordDroppedTags(origin, session);
+    if (renew) await this.#prepareAncestor(origin, session);
+    const ancestry = Ancestry.of(this.#ownerOf(session));
+    const tags = await this.#tagsIn(write.value, session);
+    const inherits = ancestry.inheritedBy(tags, renew ? origin.id : undefined);
+    const options = inherits.length === 0 ? write.options : { ...write.options, inherits };
+    try {
+      const version = await this.#write(origin, session, { ...write, options });
+      if (version !== undefined) ancestry.addStored(tags, origin.id, version);
+    } catch (error) {
+      throw error instanceof SdkError && error.code === "ID_REVOKED" ? ended() : error;
+    }
+  }
+
+  /** @returns undefined if nothing was written. */
+  async #write(origin: Origin, session: Data, write: Write): Promise<SessionVersion | undefined> {
     const { id, version } = origin;
     const { value, options, generation } = write;
-    if (version === undefined) {
-      origin.version = await this.#sessions.set(id, value, options);
-    } else if (!this.#isStrict && generation === undefined && (options.tags ?? []).length === 0) {
-      await this.#sessions.replace(id, value, options);
-    } else {
-      const written = await this.#sessions.compareAndSet(id, version, value, options);
-      if (written !== undefined) origin.version = written;
-      else if (!this.#isStrict || options.renew)
-        await this.#writeUnlessSignedOut(origin, session, write);
-      else if ((await this.#sessions.get(id)) !== undefined) throw conflict();
-      else if (generation !== undefined) throw ended();
+    if (version === undefined)
+      return (origin.version = await this.#sessions.set(id, value, options));
+    const isTagged = (options.tags ?? []).length > 0 || options.inherits !== undefined;
+    if (!this.#isStrict && generation === undefined && !isTagged) {
+      return this.#sessions.replace(id, value, options);
     }
+    const written = await this.#sessions.compareAndSet(id, version, value, options);
+    if (written !== undefined) return (origin.version = written);
+    if (!this.#isStrict || options.renew) return this.#writeUnlessSignedOut(origin, session, write);
+    const entry = await this.#sessions.getEntry(id);
+    if (entry !== undefined) throw isDeepStrictEqual(entry.version, version) ? ended() : conflict();
+    if (generation !== undefined) throw ended();
+    return undefined;
   }
 
   /**
    * Replaces a session that another request has saved, unless that took away a tag that this one
    * has read and still has. A revocation of that tag could not have found the session since.
-   * A regeneration needs every tag that it has read: the program may add the user again afterwards.
    */
-  async #writeUnlessSignedOut(origin: Origin, session: Data, write: Write): Promise<void> {
+  async #writeUnlessSignedOut(origin: Origin, session: Data, write: Write) {
     const { value, options, generation } = write;
     const read = await this.#tagsIn(origin.value, session);
-    const carried = options.renew ? read : read.filter((tag) => options.tags?.includes(tag));
+    const carried = read.filter((tag) => options.tags?.includes(tag));
     const { id } = origin;
     let tried = origin.version;
-    // A write without a condition could replace the next generation.
-    const maxAttempts = generation === undefined ? maxTagChecks : maxGenerationAttempts;
-    for (let attempt = 1; ; attempt += 1) {
+    for (let attempt = 1; attempt <= maxGenerationAttempts; attempt += 1) {
       const entry = await this.#sessions.getEntry(id);
       // If the version that was refused is still there, a revocation has barred one of the tags.
-      const isBarred = isDeepStrictEqual(entry?.version, tried);
-      if (generation !== undefined && (isBarred || !isOf(generation, entry?.value))) throw ended();
+      if (isDeepStrictEqual(entry?.version, tried)) throw ended();
+      if (generation !== undefined && !isOf(generation, entry?.value)) throw ended();
       if (entry === undefined || (await this.#lacksAny(carried, entry.value, session))) {
         if (options.renew) throw ended();
-        return;
+        return undefined;
       }
-      if (attempt === maxAttempts) break;
-      tried = entry.version;
-      const written = await this.#sessions.compareAndSet(id, tried, value, options);
-      if (written === undefined) continue;
-      origin.version = written;
-      return;
+      const { version } = entry;
+      // A write without a condition could replace the next generation.
+      if (attempt === maxTagChecks && generation === undefined) {
+        const others = options.inherits?.filter(({ tag }) => !carried.includes(tag)) ?? [];
+        const inherits = [...others, ...carried.map((tag) => ({ tag, id, version }))];
+        return this.#sessions.replace(id, value, { ...options, inherits });
+      }
+      tried = version;
+      const written = await this.#sessions.compareAndSet(id, version, value, options);
+      if (written !== undefined) return (origin.version = written);
     }
-    if (generation !== undefined) throw conflict();
-    await this.#sessions.replace(id, value, options);
+    throw conflict();
   }
 
   /** @param session lends its prototype, because `tagsOf` may call methods of the framework. */
-  async #tagsIn(json: Buffer | string | undefined, session: Data): Promise<readonly string[]> {
-    const data = json === undefined ? undefined : parseSession<Data>(Buffer.from(json));
-    if (json === undefined || data === undefined) return [];
+  #statedTagsIn(json: Buffer | string, session: Data): readonly string[] | undefined {
+    const data = parseSession<Data>(Buffer.from(json));
+    if (data === undefined) return undefined;
     Reflect.setPrototypeOf(data, Reflect.getPrototypeOf(session));
-    return [...(this.#options.tagsOf?.(data) ?? []), ...(await this.#sessions.tagsIn(json))];
+    return this.#options.tagsOf?.(data);
+  }
+
+  async #tagsIn(json: Buffer | string | undefined, session: Data): Promise<readonly string[]> {
+    if (json === undefined) return [];
+    return [...(this.#statedTagsIn(json, session) ?? []), ...(await this.#sessions.tagsIn(json))];
   }
 
   async #lacksAny(tags: readonly string[], json: Buffer | undefined, session: Data) {
@@ -299,7 +404,8 @@ function isOf(generation: Generation, json: Buffer | undefined): boolean {
 /** @fastify/session demands this code. It then clears the cookie. */
 function ended(): Error {
   const message =
-    "sessions: the session has ended, or another request has signed it out or regenerated it";
+    "sessions: the session has ended or was revoked, or another request has signed it out or " +
+    "regenerated it. Treat the user as signed out";
   return Object.assign(new Error(message), { code: "ENOENT" });
 }
 

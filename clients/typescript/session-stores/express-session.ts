@@ -2,7 +2,9 @@
  * A store for express-session, which the program must install itself.
  * @module spillway/express-session
  */
-import { type SessionData, Store } from "express-session";
+import { promisify } from "node:util";
+import { type Session, type SessionData, Store } from "express-session";
+import { Ancestry } from "./ancestry.ts";
 import { CallbackStore, type Done, type SpillwayStoreOptions } from "./callback-store.ts";
 
 export type { Done, SpillwayStoreOptions };
@@ -24,12 +26,17 @@ export class SpillwayStore extends Store {
   readonly #store: CallbackStore<SessionData>;
   /** Sessions that were generated for a request and never written. */
   readonly #unsaved = new WeakSet();
+  /** The session that each request has read, which `destroy` takes away from it. */
+  readonly #read = new WeakMap<Request, Session & SessionData>();
   #generate: (request: Request) => void = () => undefined;
 
   constructor(options: SpillwayStoreOptions<SessionData>) {
     super();
-    // express-session updates `originalMaxAge` whenever a program sets `expires`.
-    this.#store = new CallbackStore(options, { readAtMs: 0, expiresAtMs: undefined });
+    this.#store = new CallbackStore(options, {
+      requestOf: (session: { req?: object }) => session.req,
+      // express-session updates `originalMaxAge` whenever a program sets `expires`.
+      newCookieExpiry: { readAtMs: 0, expiresAtMs: undefined },
+    });
   }
 
   /** Creates a new session for a request. express-session assigns this function to its store. */
@@ -51,9 +58,13 @@ export class SpillwayStore extends Store {
    * If the session has ended or lost a tag since the request read it with tags, the callback gets
    * an error with the code `ENOENT`. The request then keeps the old session, which cannot be saved.
    * A session with tags is also kept after any other error, since it may have been revoked.
+   *
+   * The new session descends from the old one. Its save fails with `ENOENT` if it has a tag of the
+   * old one that was revoked meanwhile.
    */
   override regenerate(request: Request, callback: (error?: unknown) => unknown): void {
     const { session, sessionID: id } = request;
+    const read = this.#read.get(request);
     const proceed = (error: unknown, mayRenew = true): void => {
       if (mayRenew) this.generate(request);
       callback(error);
@@ -63,7 +74,29 @@ export class SpillwayStore extends Store {
       process.nextTick(callback);
     } else if (typeof session === "object" && session !== null) {
       this.#store.retire(id, session, proceed);
+    } else if (read?.id === id) {
+      this.#store.retireDestroyed(id, read, proceed);
     } else this.destroy(id, proceed);
+  }
+
+  /**
+   * Ends the session of a request, and gives it an empty one that descends from none. Unlike after
+   * `regenerate`, no earlier revocation keeps the user out of it. So this is a sign-in:
+   * call it only when the request has proven who the user is, as at a change of the password.
+   * @throws {SdkError} if the old session cannot be deleted.
+   */
+  async startFreshSession(request: Request): Promise<void> {
+    if (!this.#unsaved.has(request.session)) {
+      await promisify((done: Done) => this.destroy(request.sessionID, done))();
+    }
+    Ancestry.forget(request);
+    this.generate(request);
+  }
+
+  override createSession(request: Request, data: SessionData): Session & SessionData {
+    const session = super.createSession(request, data);
+    this.#read.set(request, session);
+    return session;
   }
 
   override get(id: string, callback: (error: unknown, session?: SessionData | null) => void): void {

@@ -2,13 +2,16 @@
  * A store for `@fastify/session`, which the program must install itself.
  * @module spillway/fastify-session
  */
-import type { SessionStore } from "@fastify/session";
+import { promisify } from "node:util";
+import type { FastifySessionOptions, SessionStore } from "@fastify/session";
 import { SdkError } from "../index.ts";
+import { Ancestry } from "./ancestry.ts";
 import { CallbackStore, type Done, type SpillwayStoreOptions } from "./callback-store.ts";
 
 export type { Done, SpillwayStoreOptions };
 
 type Session = Parameters<SessionStore["set"]>[1];
+type Request = NonNullable<Parameters<Required<FastifySessionOptions>["idGenerator"]>[0]>;
 
 /** Source: "store" in the README of @fastify/session. */
 function generationOf(session: object, id: string): unknown {
@@ -18,14 +21,12 @@ function generationOf(session: object, id: string): unknown {
     : id;
 }
 
-/**
- * The session that a regenerated one is to replace. @fastify/session tells a store nothing of it,
- * but its request has it until the save has succeeded.
- * @returns undefined if this version of the package hides the request.
- */
-function predecessorOf(session: object): { readonly session: unknown } | undefined {
+/** @returns undefined if this version of @fastify/session hides the request. */
+function requestOf(session: object): { readonly session: unknown } | undefined {
   const key = Object.getOwnPropertySymbols(session).find((it) => it.description === "request");
-  return key && { session: Reflect.get(Object(Reflect.get(session, key)), "session") };
+  const request: unknown = key && Reflect.get(session, key);
+  const isRequest = typeof request === "object" && request !== null && "session" in request;
+  return isRequest ? request : undefined;
 }
 
 /**
@@ -43,18 +44,32 @@ function predecessorOf(session: object): { readonly session: unknown } | undefin
 export class SpillwayStore extends CallbackStore<Session> implements SessionStore {
   /** @throws {SdkError} `INVALID_OPTION`. */
   constructor(options: SpillwayStoreOptions<Session>) {
-    super(options);
+    super(options, { requestOf });
+  }
+
+  /**
+   * Ends the session of a request, and gives it an empty one that descends from none. Unlike after
+   * `regenerate`, no earlier revocation keeps the user out of it. So this is a sign-in:
+   * call it only when the request has proven who the user is, as at a change of the password.
+   * @throws {SdkError} if the old session cannot be deleted.
+   */
+  async startFreshSession(request: Request): Promise<void> {
+    await request.session?.destroy();
+    Ancestry.forget(request);
+    // A cookie that is not valid gives a session with a new id. The old id may have been revoked.
+    await promisify((done: Done) => request.server.decryptSession("", request, done))();
   }
 
   /**
    * Saves a session that is stored already. The callback gets an error with the code `ENOENT` if it
    * has ended, or another request has regenerated it. So does a regeneration, if the session has
-   * lost a tag since the request read it.
+   * lost a tag since the request read it, and a save that brings back a tag that was revoked.
    */
   compareAndSet(id: string, expected: string, session: Session, callback: Done): void {
     const matches = (it: object): boolean => generationOf(it, id) === expected;
     const isEnding = !matches(session);
-    const predecessor = isEnding ? predecessorOf(session) : { session };
+    // The request has the session that is being regenerated until this save has succeeded.
+    const predecessor = isEnding ? requestOf(session) : { session };
     if (predecessor === undefined) {
       const message =
         "SpillwayStore: this version of @fastify/session does not show which session is " +

@@ -7,7 +7,7 @@
  * extra enumerable property with a string key. It serializes to nothing, so it is not stored, and
  * frameworks do not see it as a change.
  */
-import type { SessionVersion } from "../index.ts";
+import type { SessionEntry, SessionVersion } from "../index.ts";
 import type { ExpiryAtRead, SessionSnapshot } from "./session-data.ts";
 
 const originKey = "spillwayOrigin";
@@ -15,6 +15,8 @@ const originKey = "spillwayOrigin";
 /** The state of one request's session. */
 export class Origin {
   readonly id: string;
+  /** What this request has read. Undefined for a new session. */
+  read: SessionEntry | undefined;
   /** The version that this request last read or wrote. Undefined for a new session. */
   version: SessionVersion | undefined;
   /** The session's JSON at that time. */
@@ -34,10 +36,7 @@ export class Origin {
     return undefined;
   }
 
-  /**
-   * Runs operations in order, because a request may save twice without waiting. If none is in
-   * flight, `act` starts synchronously, so that a save precedes the `destroy` that follows it.
-   */
+  /** Runs operations in order, because a request may save twice without waiting. */
   async runInOrder(act: () => Promise<void>): Promise<void> {
     const operation = this.#last === undefined ? act() : this.#last.then(act, act);
     this.#last = operation;

@@ -1,7 +1,9 @@
 /** Options for writing, listing and revoking sessions. They are validated for untyped programs. */
-import type { SessionsToRevoke } from "../../../sidecar/sessions/session-values.ts";
+import type { InheritedTag, SessionsToRevoke } from "../../../sidecar/sessions/session-values.ts";
 import { handlePattern } from "../../../sidecar/sessions/session-handles.ts";
 import { checkDuration, checkNames, invalid } from "./session-options.ts";
+
+export type { InheritedTag };
 
 /** Options of a session. */
 export interface SetOptions {
@@ -28,6 +30,13 @@ export interface SetOptions {
    * @default false
    */
   readonly renew?: boolean;
+  /**
+   * At most 8 tags that the session takes over from earlier ones, as when it gets a new id. If one
+   * was revoked since, or if that is no longer known, the write fails as that of a revoked id does.
+   * With `renew`, also name the tags that the id gives up, if a later write is to inherit them.
+   * @default none
+   */
+  readonly inherits?: readonly InheritedTag[];
 }
 
 /** Which sessions are listed. */
@@ -38,15 +47,30 @@ export interface ListOptions {
   readonly values?: boolean;
 }
 
-const setOptionNames = { ttlMs: true, maxAgeMs: true, tags: true, renew: true } as const;
+const setOptionNames = {
+  ttlMs: true,
+  maxAgeMs: true,
+  tags: true,
+  renew: true,
+  inherits: true,
+} as const;
 
 /** For a write or a touch. @throws {SdkError} `INVALID_OPTION`. */
 export function checkSetOptions(options: SetOptions): void {
   checkNames(options, setOptionNames);
   const tags: unknown = options.tags ?? [];
   if (!Array.isArray(tags)) throw invalid("`tags` must be a list of strings");
+  const inherits: unknown = options.inherits ?? [];
+  if (!Array.isArray(inherits) || !inherits.every(isInheritedTag)) {
+    throw invalid("`inherits` must be a list of { tag, id, version }");
+  }
   checkDuration("ttlMs", options.ttlMs);
   checkDuration("maxAgeMs", options.maxAgeMs);
+}
+
+function isInheritedTag(given: Partial<InheritedTag> | undefined): boolean {
+  const { tag, id, version } = given ?? {};
+  return typeof tag === "string" && typeof id === "string" && typeof version?.high === "number";
 }
 
 /**

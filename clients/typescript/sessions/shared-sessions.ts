@@ -142,7 +142,7 @@ export class SharedSessions implements ManagedSessions {
   async set(
     id: string,
     { value, expected }: SessionWrite,
-    { ttlMs, maxAgeMs, tags, renew }: SetOptions,
+    { ttlMs, maxAgeMs, tags, renew, inherits }: SetOptions,
   ): Promise<WrittenSession | typeof conflict> {
     this.#checkWritable();
     this.#withTable((table) => {
@@ -157,6 +157,7 @@ export class SharedSessions implements ManagedSessions {
       tags: tags ? { tags: [...tags] } : undefined,
       condition: conditionOf(expected),
       renew: renew === true,
+      inherits: inherits?.map((it) => ({ ...it, version: formatHex64(it.version) })),
     };
     const response = await this.#client.change(id, { case: "write", value: write }, callTimeoutMs);
     if (codeOf(response) === "VERSION_CONFLICT") return conflict;

@@ -108,6 +108,7 @@ export class TableSessions implements ManagedSessions {
         ...resolveLifetime(options, life),
         ...entry,
         tags: options.tags,
+        inherits: options.inherits,
       });
       isNew = table.isNew;
       return outcome;
@@ -203,7 +204,11 @@ function formatDays(ms: number): string {
  */
 export function revokedWriteResult(expected: SessionVersion | undefined): typeof conflict {
   if (expected !== undefined && expected !== noStamp) return conflict;
-  throw new SdkError("ID_REVOKED", "sessions: the id was revoked. Use a new id for the session");
+  throw new SdkError(
+    "ID_REVOKED",
+    "sessions: the id was revoked, or a tag that the session has had. " +
+      "Sign the user in again, with a new id",
+  );
 }
 
 function tableFull(): SdkError {

@@ -69,6 +69,7 @@ export function readOpenSessions(from: WireReader, end: number): pb.OpenSessions
 
 export function writeWriteSession(to: WireWriter, it: Init<pb.WriteSession>): number {
   const end = to.size;
+  for (let at = it.inherits?.length ?? 0; at-- > 0; ) to.uint32(74, writeInheritedTag(to, it.inherits![at]!));
   if (it.renew !== undefined && it.renew !== false) to.bool(64, it.renew);
   if (it.condition?.case === "ifExists") to.bool(56, it.condition.value);
   if (it.condition?.case === "ifVersion") to.string(50, it.condition.value);
@@ -81,8 +82,8 @@ export function writeWriteSession(to: WireWriter, it: Init<pb.WriteSession>): nu
 }
 
 export function readWriteSession(from: WireReader, end: number): pb.WriteSession {
-  from.count(7);
-  const it: pb.WriteSession = { $typeName: "spillway.app.v1.WriteSession", id: "", value: noBytes, ttlMs: undefined, maxAgeMs: undefined, tags: undefined, condition: noCase, renew: false };
+  from.count(8);
+  const it: pb.WriteSession = { $typeName: "spillway.app.v1.WriteSession", id: "", value: noBytes, ttlMs: undefined, maxAgeMs: undefined, tags: undefined, condition: noCase, renew: false, inherits: [] };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.id = from.string(); break;
     case 18: it.value = from.bytes(); break;
@@ -92,6 +93,27 @@ export function readWriteSession(from: WireReader, end: number): pb.WriteSession
     case 50: it.condition = { case: "ifVersion", value: from.string() }; break;
     case 56: it.condition = { case: "ifExists", value: from.bool() }; break;
     case 64: it.renew = from.bool(); break;
+    case 74: it.inherits.push(readInheritedTag(from, from.end())); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeInheritedTag(to: WireWriter, it: Init<pb.InheritedTag>): number {
+  const end = to.size;
+  if (it.version !== undefined && it.version !== "") to.string(26, it.version);
+  if (it.id !== undefined && it.id !== "") to.string(18, it.id);
+  if (it.tag !== undefined && it.tag !== "") to.string(10, it.tag);
+  return to.size - end;
+}
+
+export function readInheritedTag(from: WireReader, end: number): pb.InheritedTag {
+  from.count(3);
+  const it: pb.InheritedTag = { $typeName: "spillway.app.v1.InheritedTag", tag: "", id: "", version: "" };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.tag = from.string(); break;
+    case 18: it.id = from.string(); break;
+    case 26: it.version = from.string(); break;
     default: from.skip(tag);
   }
   return it;

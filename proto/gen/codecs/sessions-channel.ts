@@ -57,6 +57,7 @@ export function readFrontBatch(from: WireReader, end: number): pb.FrontBatch {
 export function writeFrontMessage(to: WireWriter, it: Init<pb.FrontMessage>): number {
   const end = to.size;
   if (it.startWithinMs !== undefined) to.uint32(160, it.startWithinMs);
+  if (it.kind?.case === "retain") to.uint32(130, writeRetain(to, it.kind.value));
   if (it.kind?.case === "scan") to.uint32(122, writeScan(to, it.kind.value));
   if (it.kind?.case === "search") to.uint32(114, writeSearch(to, it.kind.value));
   if (it.kind?.case === "change") to.uint32(106, writeChange(to, it.kind.value));
@@ -95,6 +96,7 @@ export function readFrontMessage(from: WireReader, end: number): pb.FrontMessage
     case 106: it.kind = { case: "change", value: readChange(from, from.end()) }; break;
     case 114: it.kind = { case: "search", value: readSearch(from, from.end()) }; break;
     case 122: it.kind = { case: "scan", value: readScan(from, from.end()) }; break;
+    case 130: it.kind = { case: "retain", value: readRetain(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -140,6 +142,7 @@ export function readPeek(from: WireReader, end: number): pb.Peek {
 
 export function writeWrite(to: WireWriter, it: Init<pb.Write>): number {
   const end = to.size;
+  for (let at = it.inheritedTags?.length ?? 0; at-- > 0; ) to.string(98, it.inheritedTags![at]!);
   if (it.renew !== undefined && it.renew !== false) to.bool(88, it.renew);
   if (it.isInternal !== undefined && it.isInternal !== false) to.bool(80, it.isInternal);
   if (it.ifReserved !== undefined && it.ifReserved !== false) to.bool(72, it.ifReserved);
@@ -155,8 +158,8 @@ export function writeWrite(to: WireWriter, it: Init<pb.Write>): number {
 }
 
 export function readWrite(from: WireReader, end: number): pb.Write {
-  from.count(11);
-  const it: pb.Write = { $typeName: "spillway.sessions.v1.Write", key: "", value: noBytes, ttlMs: undefined, maxAgeMs: undefined, expected: undefined, tags: [], setsTags: false, prefixes: [], ifReserved: false, isInternal: false, renew: false };
+  from.count(12);
+  const it: pb.Write = { $typeName: "spillway.sessions.v1.Write", key: "", value: noBytes, ttlMs: undefined, maxAgeMs: undefined, expected: undefined, tags: [], setsTags: false, prefixes: [], ifReserved: false, isInternal: false, renew: false, inheritedTags: [] };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.key = from.string(); break;
     case 18: it.value = from.bytes(); break;
@@ -169,6 +172,29 @@ export function readWrite(from: WireReader, end: number): pb.Write {
     case 72: it.ifReserved = from.bool(); break;
     case 80: it.isInternal = from.bool(); break;
     case 88: it.renew = from.bool(); break;
+    case 98: it.inheritedTags.push(from.string()); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeRetain(to: WireWriter, it: Init<pb.Retain>): number {
+  const end = to.size;
+  for (let at = it.prefixes?.length ?? 0; at-- > 0; ) to.string(34, it.prefixes![at]!);
+  if (it.expected !== undefined) to.uint32(26, writeStamp(to, it.expected));
+  for (let at = it.tags?.length ?? 0; at-- > 0; ) to.string(18, it.tags![at]!);
+  if (it.key !== undefined && it.key !== "") to.string(10, it.key);
+  return to.size - end;
+}
+
+export function readRetain(from: WireReader, end: number): pb.Retain {
+  from.count(4);
+  const it: pb.Retain = { $typeName: "spillway.sessions.v1.Retain", key: "", tags: [], expected: undefined, prefixes: [] };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.key = from.string(); break;
+    case 18: it.tags.push(from.string()); break;
+    case 26: it.expected = readStamp(from, from.end()); break;
+    case 34: it.prefixes.push(from.string()); break;
     default: from.skip(tag);
   }
   return it;

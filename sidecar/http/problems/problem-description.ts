@@ -198,8 +198,10 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   },
   ID_REVOKED: {
     title: "Id revoked",
-    meaning: "The id was revoked. It cannot be used again until its session would have ended.",
-    remedy: "Write the session with a new id.",
+    meaning:
+      "The id was revoked, or a tag that the session has had. " +
+      "It cannot be used there again until the session would have ended.",
+    remedy: "Sign the user in again, with a new id.",
   },
   SESSION_REVOKED: {
     title: "Session revoked",

@@ -35,6 +35,7 @@ import { formatHex64, resolveLifetime, parseHex64 } from "../table/index.ts";
 import type { TierHost } from "../local/tier-host.ts";
 import { type FrontComponents, FrontHost, type FrontOptions } from "./front-host.ts";
 import { Gateway, type GatewaySession } from "./gateway.ts";
+import { type Ancestor, writeSuccessor } from "./inheritance.ts";
 import { notAString, refusalOf, storageFull } from "./result-refusals.ts";
 import { endTagged, listTagged, type TagInDatabase } from "./tagged-sessions.ts";
 import { tagBytes } from "../wire/wire.ts";
@@ -174,7 +175,7 @@ export class SharedTier implements TierSessions {
     session: SessionToWrite,
     ifReserved = false,
   ): Promise<Result<{ readonly version: string; readonly created: boolean }>> {
-    const { value, tags, expected, ttlMs, maxAgeMs, renew } = session;
+    const { value, tags, expected, ttlMs, maxAgeMs, renew, inherits } = session;
     const checked = await this.#host.run((table, lifetime) => {
       table.checkSession(id, value, tags ?? []);
       // Refuses one that would outlive the tier's sessions.
@@ -193,11 +194,15 @@ export class SharedTier implements TierSessions {
       maxAgeMs,
       renew,
       tags: tags?.map((tag) => this.#tagOf(tag)),
+      inheritedTags: inherits?.map(({ tag }) => this.#tagOf(tag)),
       expected: expectedStamp(expected),
       prefixes: this.#redis && this.keys.prefixesOf(0, id),
     };
-    const key = this.#keyOf(id);
-    const result = await this.#front.call({ type: "write", key, session: toWrite, ifReserved }, id);
+    const call = { type: "write", key: this.#keyOf(id), session: toWrite, ifReserved } as const;
+    const ancestors = inherits?.filter((it) => it.id !== id).map((it) => this.#ancestorOf(it));
+    const result = await (ancestors?.length
+      ? writeSuccessor(this.#front, call, id, ancestors)
+      : this.#front.call(call, id));
     if (result.type !== "session") return refusalOf(result, revokedId);
     this.#host.table?.count("write");
     return { ok: true, value: { version: formatHex64(result.version), created: result.isNew } };
@@ -357,11 +362,7 @@ export class SharedTier implements TierSessions {
     const recorded = this.#gateway && (await this.#recordRevocation(tag));
     // A tier that is too full for the record still ends the sessions that it has.
     if (recorded?.ok === false && recorded !== storageFull) return recorded;
-    const ended = await endTagged(
-      this.#front,
-      this.#tagIn(tag, database),
-      this.#redis !== undefined,
-    );
+    const ended = await endTagged(this.#front, this.#tagIn(tag, database), this.#fenceKeyOf(tag));
     if (recorded?.ok === false) return recorded;
     return ended.ok ? { ok: true, value: { revokedAtMs: Date.now(), count: ended.value } } : ended;
   }
@@ -386,6 +387,14 @@ export class SharedTier implements TierSessions {
 
   #keyOf(id: string): string {
     return toLatin1(this.keys.forId(id));
+  }
+
+  #ancestorOf({ id, tag }: { readonly id: string; readonly tag: string }): Ancestor {
+    return { key: this.#keyOf(id), tag: this.#tagOf(tag), fenceKey: this.#fenceKeyOf(tag) };
+  }
+
+  #fenceKeyOf(tag: string): string {
+    return toLatin1(this.keys.forFence(tag));
   }
 
   #tagIn(tag: string, database: number | undefined): TagInDatabase {

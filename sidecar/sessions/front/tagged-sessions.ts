@@ -1,7 +1,7 @@
 /**
  * Lists and ends the shared sessions that have a tag. A search returns the keys that may have it,
  * and the primary of each key then decides. So neither is atomic: a session that gets the tag
- * meanwhile may be missed.
+ * meanwhile may be missed. A revocation misses none that inherits the tag (inheritance.ts).
  */
 import type { Result } from "../../refusals/refusal.ts";
 import type { SessionResult } from "../protocol/messages.ts";
@@ -11,6 +11,7 @@ import { handleOf } from "../session-handles.ts";
 import { fromLatin1 } from "../session-keys.ts";
 import type { ListedSession, SessionsPage, SessionsToList } from "../session-values.ts";
 import type { FrontHost } from "./front-host.ts";
+import { setFence } from "./inheritance.ts";
 import { sessionsUnavailable } from "./result-refusals.ts";
 
 /** The calls of one list or revocation in flight, and their values. Others wait behind them. */
@@ -18,6 +19,8 @@ const inFlight = { calls: 32, bytes: 1_048_576 } as const;
 
 /** The searches of one revocation. */
 const maxPasses = 16;
+/** Earlier sign-outs cause a second search. Only a race causes a third. */
+const unfencedPasses = 2;
 
 const listFailed = (front: FrontHost) =>
   sessionsUnavailable("The list may be incomplete, so none is returned.", front.failureCause);
@@ -62,34 +65,52 @@ export async function listTagged(
 }
 
 /**
- * @param mayBeRenamed A key that is listed but gone may live on under a name that the list lacks.
- *   If so, the search is repeated until it finds no further such key.
+ * A key that is listed but gone may have a successor that the list lacks, after a `RENAME` or a
+ * `regenerate`. So the search is repeated until it finds no further such key.
  * @returns how many sessions were alive.
  */
 export async function endTagged(
   front: FrontHost,
-  { tag, ifPrefixed }: TagInDatabase,
-  mayBeRenamed: boolean,
+  which: TagInDatabase,
+  fenceKey: string,
 ): Promise<Result<number>> {
   const seen = new Set<string>();
   let count = 0;
-  for (let pass = 0; pass < maxPasses; pass += 1) {
-    let isAnyGone = false;
-    for await (const listedKeys of keysOf(front, tag, undefined, inFlight.calls)) {
-      if (listedKeys === undefined) return revocationFailed(front);
-      const keys = listedKeys.filter((key) => !seen.has(key));
-      if (mayBeRenamed) for (const key of keys) seen.add(key);
-      const end = (key: string) =>
-        front.call({ type: "end", key, revokes: true, ifTagged: tag, ifPrefixed });
-      for (const result of await Promise.all(keys.map(end))) {
-        if (result.type !== "ended") return revocationFailed(front, result);
-        if (result.wasAlive) count += 1;
-        else isAnyGone = true;
-      }
+  let isFenced = false;
+  try {
+    for (let pass = 0; pass < maxPasses; pass += 1) {
+      isFenced = pass >= unfencedPasses;
+      if (isFenced) await setFence(front, fenceKey, true);
+      const ended = await endUnseen(front, which, seen);
+      if (!ended.ok) return ended;
+      count += ended.value.alive;
+      if (ended.value.gone === 0) return { ok: true, value: count };
     }
-    if (!mayBeRenamed || !isAnyGone) return { ok: true, value: count };
+    return revocationFailed(front);
+  } finally {
+    if (isFenced) await setFence(front, fenceKey, false);
   }
-  return revocationFailed(front);
+}
+
+/** Searches once, and ends the keys that are not in `seen`, to which it adds them. */
+async function endUnseen(
+  front: FrontHost,
+  { tag, ifPrefixed }: TagInDatabase,
+  seen: Set<string>,
+): Promise<Result<{ readonly alive: number; readonly gone: number }>> {
+  const counts = { alive: 0, gone: 0 };
+  const end = (key: string) =>
+    front.call({ type: "end", key, revokes: true, ifTagged: tag, ifPrefixed });
+  for await (const listedKeys of keysOf(front, tag, undefined, inFlight.calls)) {
+    if (listedKeys === undefined) return revocationFailed(front);
+    const keys = listedKeys.filter((key) => !seen.has(key));
+    for (const key of keys) seen.add(key);
+    for (const result of await Promise.all(keys.map(end))) {
+      if (result.type !== "ended") return revocationFailed(front, result);
+      counts[result.wasAlive ? "alive" : "gone"] += 1;
+    }
+  }
+  return { ok: true, value: counts };
 }
 
 /** Yields the keys in batches, each key once. It yields undefined if a search has failed. */

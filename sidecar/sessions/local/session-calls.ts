@@ -57,10 +57,16 @@ export function writeSession(
   id: string,
   session: SessionToWrite,
 ): SessionCall<{ readonly version: string; readonly created: boolean }> {
-  const { value, tags } = session;
+  const { value, tags, inherits } = session;
   const expected = expectedStamp(session.expected);
   return (table, lifetime) => {
-    const written = table.set(id, { ...resolveLifetime(session, lifetime), value, tags, expected });
+    const written = table.set(id, {
+      ...resolveLifetime(session, lifetime),
+      value,
+      tags,
+      inherits,
+      expected,
+    });
     switch (written) {
       case busy:
         return busy;

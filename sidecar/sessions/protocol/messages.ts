@@ -12,7 +12,10 @@ interface InDatabase {
 /** A call about one key, which its primary carries out. */
 export type KeyCall = { readonly key: string } & (
   | { readonly type: "read" }
-  /** A read for a list. It finds only a session with the tag, and the front may not cache it. */
+  /**
+   * A read that finds only a session with the tag. The front may not cache it. It is refused as
+   * `ended` if the key retains the tag and no revocation has reached it, and otherwise as `none`.
+   */
   | ({ readonly type: "peek"; readonly tag: string; readonly withValue: boolean } & InDatabase)
   | {
       readonly type: "write";
@@ -28,6 +31,14 @@ export type KeyCall = { readonly key: string } & (
    * result is `ended` if the key is reserved now, and otherwise a conflict.
    */
   | { readonly type: "reserve"; readonly tags: readonly string[] }
+  /**
+   * Makes a key retain tags that it is about to inherit. A live session gets a new version, and is
+   * the result. Any other key gets a tombstone, and the result is `ended`.
+   */
+  | ({ readonly type: "retain"; readonly tags: readonly string[] } & Pick<
+      RecordToWrite,
+      "expected" | "prefixes"
+    >)
   /**
    * Without `ttlMs`, the session's own time to live is used. With `ifNoTtl`, it only extends a
    * session that has none, and shortens no life.

@@ -49,8 +49,10 @@ export interface RecordToWrite {
   readonly tags?: readonly string[] | undefined;
   /** `noStamp`: only if there is no session. `anyStamp`: only if there is one. */
   readonly expected?: Stamp | undefined;
-  /** The hard expiry starts again, and no tag is retained. See retained-tags.ts. */
+  /** The hard expiry starts again, and only `inheritedTags` are retained. See retained-tags.ts. */
   readonly renew?: boolean | undefined;
+  /** The write may have one of these only if the key has or retains it, since a bar expires. */
+  readonly inheritedTags?: readonly string[] | undefined;
   /** As in `SessionRecord`. It is not inherited. */
   readonly isHash?: boolean | undefined;
   /** As in `SessionRecord`. */
@@ -93,7 +95,12 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
   if (hasBarredTag || (barredUntilMs !== undefined && (!mayPass || (tags ?? []).length > 0))) {
     return { ok: false, refusal: "revoked" };
   }
-  const { value, expected, renew = false } = write;
+  const { value, expected, renew = false, inheritedTags } = write;
+  const isForgotten = (tag: string): boolean =>
+    before?.tags?.includes(tag) !== true && findRetained(found, tag, nowMs) === undefined;
+  if (inheritedTags?.some((tag) => tags?.includes(tag) === true && isForgotten(tag))) {
+    return { ok: false, refusal: "revoked" };
+  }
   if (expected !== undefined && !isExpected(before?.version ?? noStamp, expected)) {
     return { ok: false, refusal: "conflict" };
   }
@@ -104,6 +111,8 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
   const maxAgeMs = Math.min(write.maxAgeMs ?? lifetime.maxAgeMs, lifetime.maxAgeMs);
   const keepsHardExpiry = before !== undefined && write.maxAgeMs === undefined && !renew;
   const hardExpiresAtMs = keepsHardExpiry ? before.hardExpiresAtMs : nowMs + maxAgeMs;
+  const retained = retainedTagsAfter(found, tags, nowMs);
+  const inherited = inheritedTags && retained?.filter(({ tag }) => inheritedTags.includes(tag));
   const record = {
     firstVersion: before?.firstVersion ?? version,
     version,
@@ -112,7 +121,7 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
     formerExpiryMs: found && latestExpiryMs(found),
     ownTtlMs,
     tags,
-    retainedTags: renew ? undefined : retainedTagsAfter(found, tags, nowMs),
+    retainedTags: renew ? inherited : retained,
     value,
     isHash: write.isHash,
     prefixes: write.prefixes,

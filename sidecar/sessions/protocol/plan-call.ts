@@ -1,5 +1,5 @@
 /** Decides what one call does to the record of its key. */
-import { compareStamps, stampMs } from "../../../runtime/pure/stamp.ts";
+import { compareStamps, isExpected, noStamp, stampMs } from "../../../runtime/pure/stamp.ts";
 import { latestExpiryMs, maxFormerTags, type SessionRecord } from "../store/records/index.ts";
 import {
   tombstoneOf,
@@ -12,7 +12,7 @@ import {
 } from "./next-record.ts";
 import { type CallResult, type KeyCall, writtenValueOf } from "./messages.ts";
 import { applyChange } from "./operations.ts";
-import { findRetained, withBarredTag } from "./retained-tags.ts";
+import { findRetained, retainsUnbarred, withBarredTag, withRetainedTags } from "./retained-tags.ts";
 
 /** The response to a call, and the write that it needs. */
 export interface Plan {
@@ -78,8 +78,10 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
       return { result: resultOf(found, nowMs) };
     case "peek": {
       const isListed = isAlive(found, nowMs) && found.tags?.includes(call.tag) === true;
-      if (!isListed || !isInDatabase(found, call))
-        return { result: { type: "refused", reason: "none" } };
+      if (!isListed || !isInDatabase(found, call)) {
+        const isRetained = retainsUnbarred(found, call.tag, nowMs) && !isRevoked(found, nowMs);
+        return { result: { type: "refused", reason: isRetained ? "ended" : "none" } };
+      }
       const value = call.withValue ? found.value : undefined;
       return { result: { ...sessionOf(found, nowMs), value } };
     }
@@ -89,6 +91,8 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
       const record = { ...tombstoneOf(false, context), tags: isFree ? call.tags : found.tags };
       return { result: { type: "ended", wasAlive: false }, record };
     }
+    case "retain":
+      return decideRetain(call, context);
     case "write": {
       const { tags = [] } = call.session;
       if (call.ifReserved === true && !isReserved(found, tags, nowMs)) return { result: conflict };
@@ -114,6 +118,22 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
     case "change":
       return decideChange(call, context);
   }
+}
+
+function decideRetain(
+  { tags, expected, prefixes }: Extract<KeyCall, { type: "retain" }>,
+  context: RecordContext,
+): Omit<Plan, "changes"> {
+  const { found, nowMs } = context;
+  const live = isAlive(found, nowMs) ? found : undefined;
+  if (expected !== undefined && !isExpected(live?.version ?? noStamp, expected)) {
+    return { result: conflict };
+  }
+  const next = live
+    ? { ...live, version: nextVersion(context) }
+    : { ...tombstoneOf(false, context), prefixes: prefixes?.slice(0, 1) };
+  const result: CallResult = live ? sessionOf(next, nowMs) : { type: "ended", wasAlive: false };
+  return { result, record: withRetainedTags(next, tags, nowMs) };
 }
 
 function decideChange(
@@ -150,7 +170,7 @@ function decideEnd(
     const record = tombstoneOf(revokes && wasAlive, context);
     return { result: ended, record: revokes ? withBarredTag(record, tag) : record };
   }
-  if (!revokes || findRetained(found, tag, nowMs)?.isBarred !== false) return { result: spared };
+  if (!revokes || !retainsUnbarred(found, tag, nowMs)) return { result: spared };
   // A deleted key is revoked as a whole, because a late save by HTTP need not state its tags.
   const isDeleted = found.value === undefined && found.expiresAtMs > nowMs;
   const record =

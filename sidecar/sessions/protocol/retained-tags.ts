@@ -12,8 +12,8 @@
  *
  * **Renewal.** @fastify/session keeps a key at sign-in, and a barred tag would lock its user out.
  * So a write with `renew` drops what the key retains, though it cannot have a barred tag itself.
- * That is safe because the SDK's store refuses every later save of a request that began before it,
- * and the renewal itself if the key has lost a tag since its request read it.
+ * That is safe because the SDK's store refuses every later save of a request that began before it.
+ * The renewing request may still bring a tag back, so those that it *inherits* stay retained.
  *
  * **The limit.** No tag makes room for a newer one, and one that comes back keeps its place. So a
  * thief who signs in with many accounts cannot push out the victim's, which was there first.
@@ -51,6 +51,28 @@ export function findRetained(
   nowMs: number,
 ): RetainedTag | undefined {
   return record?.retainedTags?.find((it) => it.tag === tag && it.untilMs > nowMs);
+}
+
+/** Whether the record retains the tag, and no revocation has barred it. */
+export function retainsUnbarred(
+  record: SessionRecord | undefined,
+  tag: string,
+  nowMs: number,
+): boolean {
+  return findRetained(record, tag, nowMs)?.isBarred === false;
+}
+
+/** The record with further retained tags, as far as it has room for them. */
+export function withRetainedTags(
+  record: SessionRecord,
+  tags: readonly string[],
+  nowMs: number,
+): SessionRecord {
+  const current = record.retainedTags?.filter((it) => it.untilMs > nowMs) ?? [];
+  const further = [...new Set(tags)]
+    .filter((tag) => findRetained(record, tag, nowMs) === undefined)
+    .map((tag) => ({ tag, untilMs: latestExpiryMs(record), isBarred: false }));
+  return { ...record, retainedTags: [...current, ...further].slice(0, maxFormerTags) };
 }
 
 /** The record with the tag barred, if it retains it. */

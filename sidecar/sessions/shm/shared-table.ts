@@ -35,6 +35,8 @@ export interface SessionToWrite extends WriteLifetime {
    * there is one.
    */
   readonly expected?: Stamp | undefined;
+  /** The write is refused if it has one of these tags, and that was revoked since the version. */
+  readonly inherits?: readonly { readonly tag: string; readonly version: Stamp }[] | undefined;
 }
 
 /** Called for each entry that this process removes. It must not throw. */
@@ -215,6 +217,12 @@ export class SharedTable {
           tag.load(text);
           return tag.asTag;
         }),
+        inherits: session.inherits
+          ?.filter((it) => session.tags?.includes(it.tag))
+          .map((it) => {
+            tag.load(it.tag);
+            return { tag: tag.asTag, version: it.version };
+          }),
       };
       key.load(id);
       return table.set(key, entry, nowMs, session.expected);

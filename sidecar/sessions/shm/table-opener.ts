@@ -352,6 +352,7 @@ async function migrateSessions(source: Attachment, target: Attachment): Promise<
   const { sets, fileBytes } = source.layout;
   const setsPerBatch = Math.ceil((sets * migrationBatchBytes) / fileBytes);
   const nowMs = Date.now();
+  target.table.revocations.succeed(source.table.revocations, nowMs);
   for (let set = 0; set < sets; set += 1) {
     source.table.migration.copySet(set, into, nowMs);
     if ((set + 1) % setsPerBatch === 0) await yieldToEventLoop();

@@ -13,8 +13,8 @@
  *    they load, as in Dekker's algorithm. Locks of dead processes are repaired as always.
  * 3. Copy. The old table no longer changes, and nobody else sees the new one. Each live session is
  *    written with its version, expiry times, ttl and tags, and so is each tombstone. Sessions whose
- *    tag was revoked stay behind, so the revoked tags themselves are not needed any more. So do
- *    cache entries, which would miss invalidations meanwhile.
+ *    tag was revoked stay behind, so watermarks can replace the revoked tags (revocations.ts).
+ *    Cache entries stay behind too, because they would miss invalidations meanwhile.
  * 4. Switch. The old table is retired, and only then does the new one get its name. So no process
  *    reads the old table after another has written to the new one. The old one stays frozen.
  *

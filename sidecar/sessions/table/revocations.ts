@@ -6,7 +6,13 @@
  * Times are whole milliseconds since 1970. Each is written with one store, so a reader never sees a
  * torn value. Writers hold the region's lock. Readers take no lock: a row's tag is cleared while
  * the row is being reused for another tag.
+ *
+ * A write that inherits a tag asks whether a revocation covers its ancestor, which is gone.
+ * That revocation may have no row: its bucket was full, its row was reused, or it was made in an
+ * earlier table. It then leaves a *watermark* in the header, which one in 256 tags shares. Nothing
+ * is inherited from an entry that was written before its tag's watermark.
  */
+import { isPlausibleMs } from "../../../runtime/pure/stamp.ts";
 import type { Layout } from "./geometry.ts";
 import { control, isLocked, type SetLocks } from "./set-locks.ts";
 import { revocationBytes, revocationWays } from "./sizes.ts";
@@ -19,6 +25,13 @@ import type { TableMemory } from "./table-memory.ts";
 const newestDouble = 16;
 /** The index of the header's word with the latest hard expiry of any entry, in hours since 1970. */
 const latestExpiryWord = 48;
+/** The header's doubles that hold the watermarks. */
+const watermarks = { first: 256, count: 256 } as const;
+/**
+ * If a tag gets no row, a scan frees its entries, and must end within this time. The watermark is
+ * that far ahead, so that no successor appears behind the scan.
+ */
+export const maxScanMs = 1_000;
 const hourMs = 3_600_000;
 const maxHour = 0x7fff_ffff;
 /** The offsets in a row, in words and in doubles. */
@@ -63,6 +76,19 @@ export class Revocations {
     return false;
   }
 
+  /** Like `covers`, but for an entry that is gone. It errs on the side of true. */
+  mayCover(tag: TagHash, writtenMs: number, nowMs: number): boolean {
+    return this.covers(tag, writtenMs) || writtenMs <= this.#watermarkMs(tag.high, nowMs);
+  }
+
+  /** Covers the revocations of the table that this one replaces with watermarks. */
+  succeed(earlier: Revocations, nowMs: number): void {
+    for (let hash = 0; hash < watermarks.count; hash += 1) {
+      this.#raiseWatermark(hash, earlier.#watermarkMs(hash, nowMs), nowMs);
+      this.#raiseWatermark(hash, earlier.newestMs, nowMs);
+    }
+  }
+
   /**
    * Records an entry's hard expiry, so that revocations are retained at least until then. Call it
    * before the entry's version is chosen.
@@ -101,9 +127,16 @@ export class Revocations {
     memory.store(this.#locks.revocationsLine + control.writing, 0);
     const untilMs = memory.load(latestExpiryWord) * hourMs;
     const at = this.#rowFor(tag, nowMs);
-    if (at === undefined) return false;
+    if (at === undefined) {
+      this.#raiseWatermark(tag.high, sinceMs + maxScanMs, nowMs);
+      return false;
+    }
     const isSame = memory.load(at + row.tagLow) === tag.low;
-    if (!isSame) memory.store(at + row.tagLow, 0);
+    if (!isSame) {
+      const formerSinceMs = memory.doubles[at / 2 + rowDouble.since] ?? 0;
+      this.#raiseWatermark(memory.load(at + row.tagHigh), formerSinceMs, nowMs);
+      memory.store(at + row.tagLow, 0);
+    }
     memory.setDouble(at / 2 + rowDouble.since, sinceMs);
     memory.setDouble(at / 2 + rowDouble.until, untilMs);
     memory.store(at + row.tagHigh, tag.high);
@@ -132,6 +165,15 @@ export class Revocations {
     }
   }
 
+  #watermarkMs(hash: number, nowMs: number): number {
+    const storedMs = this.#memory.doubles[watermarkOf(hash)] ?? 0;
+    return isPlausibleMs(storedMs, nowMs) ? storedMs : 0;
+  }
+
+  #raiseWatermark(hash: number, toMs: number, nowMs: number): void {
+    if (toMs > this.#watermarkMs(hash, nowMs)) this.#memory.setDouble(watermarkOf(hash), toMs);
+  }
+
   #rowFor(tag: TagHash, nowMs: number): number | undefined {
     const first = this.#bucketOf(tag);
     let free: number | undefined;
@@ -152,4 +194,8 @@ export class Revocations {
     const set = Math.floor(((tag.high >>> 0) * this.#sets) / 4_294_967_296);
     return this.#firstWord + set * revocationWays * rowWords;
   }
+}
+
+function watermarkOf(hash: number): number {
+  return watermarks.first + (hash & (watermarks.count - 1));
 }

@@ -6,7 +6,7 @@ import { RemovalLog } from "./removal-log.ts";
 import { EntrySearch } from "./entry-search.ts";
 import { KeyLock, maxReadAttempts } from "./key-lock.ts";
 import { Migration } from "./migration.ts";
-import { Revocations, type TagHash } from "./revocations.ts";
+import { maxScanMs, Revocations, type TagHash } from "./revocations.ts";
 import { isLocked, SetLocks, type SetLocksOptions } from "./set-locks.ts";
 import { SetWays } from "./set-ways.ts";
 import { type EntryToWrite, Slots, type Tombstone } from "./slots.ts";
@@ -64,6 +64,8 @@ export interface NewEntry extends Omit<EntryToWrite, "tags"> {
   readonly tags: readonly TagHash[] | undefined;
   /** Whether it inherits the hard expiry of the entry that it replaces. */
   readonly keepsHardExpiry: boolean;
+  /** Those of its tags that come from an earlier entry, each with the version of that entry. */
+  readonly inherits?: readonly { readonly tag: TagHash; readonly version: Stamp }[] | undefined;
 }
 
 /** The dependencies of a table. */
@@ -319,6 +321,7 @@ export class SessionTable<Value extends Uint8Array> {
    *   the fallback scan could not cover all entries.
    */
   revokeTag(tag: TagHash, nowMs: number): number | typeof busy | typeof full {
+    const startMs = this.#machineClock.nowMs();
     const done = this.revocations.locked(() => {
       // Another process may have written before the clock was set back.
       const lastWriteMs = this.counters.newestWriteMs(nowMs);
@@ -327,7 +330,8 @@ export class SessionTable<Value extends Uint8Array> {
     });
     if (done === undefined) return busy;
     if (done.isRecorded) return done.sinceMs;
-    return this.sweep.revoke(tag, maxSetsForTag) ? done.sinceMs : full;
+    if (!this.sweep.revoke(tag, maxSetsForTag)) return full;
+    return this.#machineClock.nowMs() - startMs < maxScanMs ? done.sinceMs : busy;
   }
 
   /** Collects statistics, by scanning all slots in use. */
@@ -412,7 +416,12 @@ export class SessionTable<Value extends Uint8Array> {
     // The version is chosen before the existing entry is checked. A revocation that this check
     // misses then sees the version, and covers the new entry.
     const version = this.#nextVersion(found, nowMs);
-    if (way >= 0 && slots.hasTags(at) && !this.revocations.waitForRevoker()) return busy;
+    const { inherits } = entry;
+    const mayBeRevoked = inherits !== undefined || (way >= 0 && slots.hasTags(at));
+    if (mayBeRevoked && !this.revocations.waitForRevoker()) return busy;
+    if (inherits?.some((it) => this.revocations.mayCover(it.tag, stampMs(it.version), nowMs))) {
+      return revoked;
+    }
     const isAlive = way >= 0 && slots.isAlive(at, nowMs);
     if (expected !== undefined && !isExpected(isAlive ? found : noStamp, expected)) {
       return conflict;

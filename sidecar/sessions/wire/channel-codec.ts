@@ -3,7 +3,7 @@ import { frontBatchCodec, reliefBatchCodec } from "../../../proto/gen/codecs/ses
 import type * as wire from "../../../proto/gen/spillway/sessions/v1/channel_pb.ts";
 import type { Init } from "../../../runtime/protobuf/codec.ts";
 import { keyBytes } from "../store/record-bytes.ts";
-import { maxPrefixes } from "../store/records/index.ts";
+import { maxFormerTags, maxPrefixes } from "../store/records/index.ts";
 import type { Call, CallResult, FrontMessage, ReliefMessage } from "../protocol/messages.ts";
 import {
   changeLimits,
@@ -97,13 +97,22 @@ function readCall({ case: type, value: it }: wire.FrontMessage["kind"]): Call {
         renew: it.renew || undefined,
         expected: valid.stamp(it.expected),
         tags: it.setsTags ? valid.tags(it.tags) : undefined,
-        prefixes: it.prefixes.length > 0 ? valid.tags(it.prefixes, maxPrefixes) : undefined,
+        inheritedTags: optionalTags(it.inheritedTags, maxFormerTags),
+        prefixes: optionalTags(it.prefixes, maxPrefixes),
       };
       const { ifReserved, isInternal } = it;
       return { type, key: valid.key(it.key), session, ifReserved, isInternal };
     }
     case "reserve":
       return { type, key: valid.key(it.key), tags: valid.tags(it.tags) };
+    case "retain":
+      return {
+        type,
+        key: valid.key(it.key),
+        tags: valid.tags(it.tags, maxFormerTags),
+        expected: valid.stamp(it.expected),
+        prefixes: optionalTags(it.prefixes, maxPrefixes),
+      };
     case "touch":
       return { type, key: valid.key(it.key), ttlMs: valid.duration(it.ttlMs), ifNoTtl: it.ifNoTtl };
     case "end":
@@ -130,6 +139,10 @@ function readCall({ case: type, value: it }: wire.FrontMessage["kind"]): Call {
     default:
       return malformed();
   }
+}
+
+function optionalTags(tags: string[], maxCount: number): readonly string[] | undefined {
+  return tags.length > 0 ? valid.tags(tags, maxCount) : undefined;
 }
 
 function readOperation(it: wire.Operation): Operation {

@@ -355,8 +355,8 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     name: "renewal-keeps-the-bar",
     checker: "linearizable",
     file: `${engine}next-record.ts`,
-    from: "renew ? undefined :",
-    to: "false ? undefined :",
+    from: "renew ? inherited :",
+    to: "false ? inherited :",
     firstSeed: 201,
   },
   {

@@ -39,6 +39,7 @@ import {
   validateRevocation,
   validateTags,
   validateIdOrTag,
+  validateInherits,
 } from "../../session-checks.ts";
 import type { SessionService, TierSessions } from "../../session-service.ts";
 import type { SessionToWrite } from "../../session-values.ts";
@@ -262,6 +263,8 @@ function parseWrite(write: WriteSession): Result<SessionToWrite> {
   if (tags?.ok === false) return tags;
   const expected = expectedOf(write.condition);
   if (!expected.ok) return expected;
+  const inherits = write.inherits.length > 0 ? validateInherits(write.inherits) : undefined;
+  if (inherits?.ok === false) return inherits;
   return {
     ok: true,
     value: {
@@ -272,6 +275,7 @@ function parseWrite(write: WriteSession): Result<SessionToWrite> {
       tags: tags?.value,
       expected: expected.value,
       renew: write.renew || undefined,
+      inherits: inherits?.value,
     },
   };
 }

@@ -27,7 +27,7 @@ export interface SessionRecord {
    * record by them too, because the tagged record may still turn out to be the current one.
    */
   readonly formerTags?: readonly string[] | undefined;
-  /** Only a tier with `redis` has them. A search finds the record by them too. @default none */
+  /** A search finds the record by them too. @default none */
   readonly retainedTags?: readonly RetainedTag[] | undefined;
   /** Absent in a tombstone. */
   readonly value?: Uint8Array | undefined;

@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/app/v1/sessions.proto.
  */
 export const file_spillway_app_v1_sessions: GenFile = /*@__PURE__*/
-  fileDesc("Ch5zcGlsbHdheS9hcHAvdjEvc2Vzc2lvbnMucHJvdG8SD3NwaWxsd2F5LmFwcC52MSJECg9TZXNzaW9uc1JlcXVlc3QSMQoIY29tbWFuZHMYASADKAsyHy5zcGlsbHdheS5hcHAudjEuU2Vzc2lvbkNvbW1hbmQijAIKDlNlc3Npb25Db21tYW5kEg4KBm51bWJlchgBIAEoBBItCgRvcGVuGAIgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5TZXNzaW9uc0gAEg4KBHJlYWQYAyABKAlIABIuCgV3cml0ZRgEIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5Xcml0ZVNlc3Npb25IABIuCgV0b3VjaBgFIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5Ub3VjaFNlc3Npb25IABIQCgZkZWxldGUYBiABKAlIABIxCgZyZXZva2UYByABKAsyHy5zcGlsbHdheS5hcHAudjEuUmV2b2tlU2Vzc2lvbnNIAEIGCgRraW5kIhwKDE9wZW5TZXNzaW9ucxIMCgR0aWVyGAEgASgJIuQBCgxXcml0ZVNlc3Npb24SCgoCaWQYASABKAkSDQoFdmFsdWUYAiABKAwSEwoGdHRsX21zGAMgASgESAGIAQESFwoKbWF4X2FnZV9tcxgEIAEoBEgCiAEBEioKBHRhZ3MYBSABKAsyHC5zcGlsbHdheS5hcHAudjEuU2Vzc2lvblRhZ3MSFAoKaWZfdmVyc2lvbhgGIAEoCUgAEhMKCWlmX2V4aXN0cxgHIAEoCEgAEg0KBXJlbmV3GAggASgIQgsKCWNvbmRpdGlvbkIJCgdfdHRsX21zQg0KC19tYXhfYWdlX21zIhsKC1Nlc3Npb25UYWdzEgwKBHRhZ3MYASADKAkiOgoMVG91Y2hTZXNzaW9uEgoKAmlkGAEgASgJEhMKBnR0bF9tcxgCIAEoBEgAiAEBQgkKB190dGxfbXMiSAoOUmV2b2tlU2Vzc2lvbnMSDAoCaWQYASABKAlIABIQCgZoYW5kbGUYAiABKAlIABINCgN0YWcYAyABKAlIAEIHCgV3aGljaCJBChBTZXNzaW9uc1Jlc3BvbnNlEi0KBmV2ZW50cxgBIAMoCzIdLnNwaWxsd2F5LmFwcC52MS5TZXNzaW9uRXZlbnQizQIKDFNlc3Npb25FdmVudBIOCgZudW1iZXIYASABKAQSMQoGb3BlbmVkGAIgASgLMh8uc3BpbGx3YXkuYXBwLnYxLlNlc3Npb25zT3BlbmVkSAASLgoFZm91bmQYAyABKAsyHS5zcGlsbHdheS5hcHAudjEuU2Vzc2lvbkZvdW5kSAASMgoHd3JpdHRlbhgEIAEoCzIfLnNwaWxsd2F5LmFwcC52MS5TZXNzaW9uV3JpdHRlbkgAEiwKBGRvbmUYBSABKAsyHC5zcGlsbHdheS5hcHAudjEuU2Vzc2lvbkRvbmVIABIzCgdyZXZva2VkGAYgASgLMiAuc3BpbGx3YXkuYXBwLnYxLlNlc3Npb25zUmV2b2tlZEgAEisKB3JlZnVzZWQYByABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAQgYKBGtpbmQiPwoOU2Vzc2lvbnNPcGVuZWQSFwoPd2luZG93X2NvbW1hbmRzGAEgASgNEhQKDHdpbmRvd19ieXRlcxgCIAEoDSJNCgxTZXNzaW9uRm91bmQSDQoFdmFsdWUYASABKAwSDwoHdmVyc2lvbhgCIAEoCRIOCgZ0dGxfbXMYAyABKAQSDQoFc3RhbGUYBCABKAgiMgoOU2Vzc2lvbldyaXR0ZW4SDwoHdmVyc2lvbhgBIAEoCRIPCgdjcmVhdGVkGAIgASgIIh4KC1Nlc3Npb25Eb25lEg8KB2V4aXN0ZWQYASABKAgiRgoPU2Vzc2lvbnNSZXZva2VkEhUKDXJldm9rZWRfYXRfbXMYASABKAQSEgoFY291bnQYAiABKARIAIgBAUIICgZfY291bnQyZQoOU2Vzc2lvblNlcnZpY2USUwoIU2Vzc2lvbnMSIC5zcGlsbHdheS5hcHAudjEuU2Vzc2lvbnNSZXF1ZXN0GiEuc3BpbGx3YXkuYXBwLnYxLlNlc3Npb25zUmVzcG9uc2UoATABYgZwcm90bzM", [file_spillway_app_v1_refusal]);
+  fileDesc("Ch5zcGlsbHdheS9hcHAvdjEvc2Vzc2lvbnMucHJvdG8SD3NwaWxsd2F5LmFwcC52MSJECg9TZXNzaW9uc1JlcXVlc3QSMQoIY29tbWFuZHMYASADKAsyHy5zcGlsbHdheS5hcHAudjEuU2Vzc2lvbkNvbW1hbmQijAIKDlNlc3Npb25Db21tYW5kEg4KBm51bWJlchgBIAEoBBItCgRvcGVuGAIgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5TZXNzaW9uc0gAEg4KBHJlYWQYAyABKAlIABIuCgV3cml0ZRgEIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5Xcml0ZVNlc3Npb25IABIuCgV0b3VjaBgFIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5Ub3VjaFNlc3Npb25IABIQCgZkZWxldGUYBiABKAlIABIxCgZyZXZva2UYByABKAsyHy5zcGlsbHdheS5hcHAudjEuUmV2b2tlU2Vzc2lvbnNIAEIGCgRraW5kIhwKDE9wZW5TZXNzaW9ucxIMCgR0aWVyGAEgASgJIpUCCgxXcml0ZVNlc3Npb24SCgoCaWQYASABKAkSDQoFdmFsdWUYAiABKAwSEwoGdHRsX21zGAMgASgESAGIAQESFwoKbWF4X2FnZV9tcxgEIAEoBEgCiAEBEioKBHRhZ3MYBSABKAsyHC5zcGlsbHdheS5hcHAudjEuU2Vzc2lvblRhZ3MSFAoKaWZfdmVyc2lvbhgGIAEoCUgAEhMKCWlmX2V4aXN0cxgHIAEoCEgAEg0KBXJlbmV3GAggASgIEi8KCGluaGVyaXRzGAkgAygLMh0uc3BpbGx3YXkuYXBwLnYxLkluaGVyaXRlZFRhZ0ILCgljb25kaXRpb25CCQoHX3R0bF9tc0INCgtfbWF4X2FnZV9tcyI4CgxJbmhlcml0ZWRUYWcSCwoDdGFnGAEgASgJEgoKAmlkGAIgASgJEg8KB3ZlcnNpb24YAyABKAkiGwoLU2Vzc2lvblRhZ3MSDAoEdGFncxgBIAMoCSI6CgxUb3VjaFNlc3Npb24SCgoCaWQYASABKAkSEwoGdHRsX21zGAIgASgESACIAQFCCQoHX3R0bF9tcyJICg5SZXZva2VTZXNzaW9ucxIMCgJpZBgBIAEoCUgAEhAKBmhhbmRsZRgCIAEoCUgAEg0KA3RhZxgDIAEoCUgAQgcKBXdoaWNoIkEKEFNlc3Npb25zUmVzcG9uc2USLQoGZXZlbnRzGAEgAygLMh0uc3BpbGx3YXkuYXBwLnYxLlNlc3Npb25FdmVudCLNAgoMU2Vzc2lvbkV2ZW50Eg4KBm51bWJlchgBIAEoBBIxCgZvcGVuZWQYAiABKAsyHy5zcGlsbHdheS5hcHAudjEuU2Vzc2lvbnNPcGVuZWRIABIuCgVmb3VuZBgDIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5TZXNzaW9uRm91bmRIABIyCgd3cml0dGVuGAQgASgLMh8uc3BpbGx3YXkuYXBwLnYxLlNlc3Npb25Xcml0dGVuSAASLAoEZG9uZRgFIAEoCzIcLnNwaWxsd2F5LmFwcC52MS5TZXNzaW9uRG9uZUgAEjMKB3Jldm9rZWQYBiABKAsyIC5zcGlsbHdheS5hcHAudjEuU2Vzc2lvbnNSZXZva2VkSAASKwoHcmVmdXNlZBgHIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSABCBgoEa2luZCI/Cg5TZXNzaW9uc09wZW5lZBIXCg93aW5kb3dfY29tbWFuZHMYASABKA0SFAoMd2luZG93X2J5dGVzGAIgASgNIk0KDFNlc3Npb25Gb3VuZBINCgV2YWx1ZRgBIAEoDBIPCgd2ZXJzaW9uGAIgASgJEg4KBnR0bF9tcxgDIAEoBBINCgVzdGFsZRgEIAEoCCIyCg5TZXNzaW9uV3JpdHRlbhIPCgd2ZXJzaW9uGAEgASgJEg8KB2NyZWF0ZWQYAiABKAgiHgoLU2Vzc2lvbkRvbmUSDwoHZXhpc3RlZBgBIAEoCCJGCg9TZXNzaW9uc1Jldm9rZWQSFQoNcmV2b2tlZF9hdF9tcxgBIAEoBBISCgVjb3VudBgCIAEoBEgAiAEBQggKBl9jb3VudDJlCg5TZXNzaW9uU2VydmljZRJTCghTZXNzaW9ucxIgLnNwaWxsd2F5LmFwcC52MS5TZXNzaW9uc1JlcXVlc3QaIS5zcGlsbHdheS5hcHAudjEuU2Vzc2lvbnNSZXNwb25zZSgBMAFiBnByb3RvMw", [file_spillway_app_v1_refusal]);
 
 /**
  * A batch of commands.
@@ -210,6 +210,15 @@ export type WriteSession = Message<"spillway.app.v1.WriteSession"> & {
    * @generated from field: bool renew = 8;
    */
   renew: boolean;
+
+  /**
+   * At most 8 tags that the session takes over from earlier ones. If one was revoked since, or if
+   * that is no longer known, the write is refused with `ID_REVOKED`. With `renew`, also name the
+   * tags that the id gives up, if a later write is to inherit them.
+   *
+   * @generated from field: repeated spillway.app.v1.InheritedTag inherits = 9;
+   */
+  inherits: InheritedTag[];
 };
 
 /**
@@ -218,6 +227,41 @@ export type WriteSession = Message<"spillway.app.v1.WriteSession"> & {
  */
 export const WriteSessionSchema: GenMessage<WriteSession> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_sessions, 3);
+
+/**
+ * A tag, and the session that last had it.
+ *
+ * @generated from message spillway.app.v1.InheritedTag
+ */
+export type InheritedTag = Message<"spillway.app.v1.InheritedTag"> & {
+  /**
+   * The tag, which may also come from `redis.tags`.
+   *
+   * @generated from field: string tag = 1;
+   */
+  tag: string;
+
+  /**
+   * Id of that session. Unless it is the id of the write, delete that session first.
+   *
+   * @generated from field: string id = 2;
+   */
+  id: string;
+
+  /**
+   * Its version when it had the tag.
+   *
+   * @generated from field: string version = 3;
+   */
+  version: string;
+};
+
+/**
+ * Describes the message spillway.app.v1.InheritedTag.
+ * Use `create(InheritedTagSchema)` to create a new message.
+ */
+export const InheritedTagSchema: GenMessage<InheritedTag> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_sessions, 4);
 
 /**
  * The tags by which a session can be listed and revoked, such as its user.
@@ -238,7 +282,7 @@ export type SessionTags = Message<"spillway.app.v1.SessionTags"> & {
  * Use `create(SessionTagsSchema)` to create a new message.
  */
 export const SessionTagsSchema: GenMessage<SessionTags> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_sessions, 4);
+  messageDesc(file_spillway_app_v1_sessions, 5);
 
 /**
  * Extends the expiry of a session. Its version and maximum age do not change.
@@ -266,7 +310,7 @@ export type TouchSession = Message<"spillway.app.v1.TouchSession"> & {
  * Use `create(TouchSessionSchema)` to create a new message.
  */
 export const TouchSessionSchema: GenMessage<TouchSession> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_sessions, 5);
+  messageDesc(file_spillway_app_v1_sessions, 6);
 
 /**
  * Revokes sessions. A revoked id cannot be written again until its session would have expired.
@@ -311,7 +355,7 @@ export type RevokeSessions = Message<"spillway.app.v1.RevokeSessions"> & {
  * Use `create(RevokeSessionsSchema)` to create a new message.
  */
 export const RevokeSessionsSchema: GenMessage<RevokeSessions> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_sessions, 6);
+  messageDesc(file_spillway_app_v1_sessions, 7);
 
 /**
  * A batch of events.
@@ -332,7 +376,7 @@ export type SessionsResponse = Message<"spillway.app.v1.SessionsResponse"> & {
  * Use `create(SessionsResponseSchema)` to create a new message.
  */
 export const SessionsResponseSchema: GenMessage<SessionsResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_sessions, 7);
+  messageDesc(file_spillway_app_v1_sessions, 8);
 
 /**
  * The response to one command.
@@ -408,7 +452,7 @@ export type SessionEvent = Message<"spillway.app.v1.SessionEvent"> & {
  * Use `create(SessionEventSchema)` to create a new message.
  */
 export const SessionEventSchema: GenMessage<SessionEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_sessions, 8);
+  messageDesc(file_spillway_app_v1_sessions, 9);
 
 /**
  * The flow-control window. If a program exceeds it, the sidecar closes the stream.
@@ -436,7 +480,7 @@ export type SessionsOpened = Message<"spillway.app.v1.SessionsOpened"> & {
  * Use `create(SessionsOpenedSchema)` to create a new message.
  */
 export const SessionsOpenedSchema: GenMessage<SessionsOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_sessions, 9);
+  messageDesc(file_spillway_app_v1_sessions, 10);
 
 /**
  * A session that was read.
@@ -479,7 +523,7 @@ export type SessionFound = Message<"spillway.app.v1.SessionFound"> & {
  * Use `create(SessionFoundSchema)` to create a new message.
  */
 export const SessionFoundSchema: GenMessage<SessionFound> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_sessions, 10);
+  messageDesc(file_spillway_app_v1_sessions, 11);
 
 /**
  * A session that was written.
@@ -507,7 +551,7 @@ export type SessionWritten = Message<"spillway.app.v1.SessionWritten"> & {
  * Use `create(SessionWrittenSchema)` to create a new message.
  */
 export const SessionWrittenSchema: GenMessage<SessionWritten> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_sessions, 11);
+  messageDesc(file_spillway_app_v1_sessions, 12);
 
 /**
  * The command has taken effect.
@@ -528,7 +572,7 @@ export type SessionDone = Message<"spillway.app.v1.SessionDone"> & {
  * Use `create(SessionDoneSchema)` to create a new message.
  */
 export const SessionDoneSchema: GenMessage<SessionDone> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_sessions, 12);
+  messageDesc(file_spillway_app_v1_sessions, 13);
 
 /**
  * The result of a revocation.
@@ -556,7 +600,7 @@ export type SessionsRevoked = Message<"spillway.app.v1.SessionsRevoked"> & {
  * Use `create(SessionsRevokedSchema)` to create a new message.
  */
 export const SessionsRevokedSchema: GenMessage<SessionsRevoked> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_sessions, 13);
+  messageDesc(file_spillway_app_v1_sessions, 14);
 
 /**
  * The sessions of a SessionTier. Open one stream for each tier that the program uses. Lists of

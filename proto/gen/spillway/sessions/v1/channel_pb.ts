@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/sessions/v1/channel.proto.
  */
 export const file_spillway_sessions_v1_channel: GenFile = /*@__PURE__*/
-  fileDesc("CiJzcGlsbHdheS9zZXNzaW9ucy92MS9jaGFubmVsLnByb3RvEhRzcGlsbHdheS5zZXNzaW9ucy52MSIICgZTaWduYWwiIgoFU3RhbXASCwoDbG93GAEgASgPEgwKBGhpZ2gYAiABKA8iQgoKRnJvbnRCYXRjaBI0CghtZXNzYWdlcxgBIAMoCzIiLnNwaWxsd2F5LnNlc3Npb25zLnYxLkZyb250TWVzc2FnZSLpBQoMRnJvbnRNZXNzYWdlEgoKAmlkGAEgASgBEhwKD3N0YXJ0X3dpdGhpbl9tcxgUIAEoDUgBiAEBEi8KB2NvbmZpcm0YAiABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5TaWduYWxIABIvCgdnb29kYnllGAMgASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2lnbmFsSAASMQoJc3Vic2NyaWJlGAQgASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2lnbmFsSAASMwoLdW5zdWJzY3JpYmUYBSABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5TaWduYWxIABItCgVyZW5ldxgGIAEoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLlNpZ25hbEgAEioKBHJlYWQYByABKAsyGi5zcGlsbHdheS5zZXNzaW9ucy52MS5SZWFkSAASKgoEcGVlaxgIIAEoCzIaLnNwaWxsd2F5LnNlc3Npb25zLnYxLlBlZWtIABIsCgV3cml0ZRgJIAEoCzIbLnNwaWxsd2F5LnNlc3Npb25zLnYxLldyaXRlSAASMAoHcmVzZXJ2ZRgKIAEoCzIdLnNwaWxsd2F5LnNlc3Npb25zLnYxLlJlc2VydmVIABIsCgV0b3VjaBgLIAEoCzIbLnNwaWxsd2F5LnNlc3Npb25zLnYxLlRvdWNoSAASKAoDZW5kGAwgASgLMhkuc3BpbGx3YXkuc2Vzc2lvbnMudjEuRW5kSAASLgoGY2hhbmdlGA0gASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuQ2hhbmdlSAASLgoGc2VhcmNoGA4gASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2VhcmNoSAASKgoEc2NhbhgPIAEoCzIaLnNwaWxsd2F5LnNlc3Npb25zLnYxLlNjYW5IAEIGCgRraW5kQhIKEF9zdGFydF93aXRoaW5fbXMiEwoEUmVhZBILCgNrZXkYASABKAkiXgoEUGVlaxILCgNrZXkYASABKAkSCwoDdGFnGAIgASgJEhIKCndpdGhfdmFsdWUYAyABKAgSGAoLaWZfcHJlZml4ZWQYBCABKAlIAIgBAUIOCgxfaWZfcHJlZml4ZWQihgIKBVdyaXRlEgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoDBITCgZ0dGxfbXMYAyABKAFIAIgBARIXCgptYXhfYWdlX21zGAQgASgBSAGIAQESLQoIZXhwZWN0ZWQYBSABKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5TdGFtcBIMCgR0YWdzGAYgAygJEhEKCXNldHNfdGFncxgHIAEoCBIQCghwcmVmaXhlcxgIIAMoCRITCgtpZl9yZXNlcnZlZBgJIAEoCBITCgtpc19pbnRlcm5hbBgKIAEoCBINCgVyZW5ldxgLIAEoCEIJCgdfdHRsX21zQg0KC19tYXhfYWdlX21zIiQKB1Jlc2VydmUSCwoDa2V5GAEgASgJEgwKBHRhZ3MYAiADKAkiRwoFVG91Y2gSCwoDa2V5GAEgASgJEhMKBnR0bF9tcxgCIAEoAUgAiAEBEhEKCWlmX25vX3R0bBgDIAEoCEIJCgdfdHRsX21zInMKA0VuZBILCgNrZXkYASABKAkSDwoHcmV2b2tlcxgCIAEoCBIWCglpZl90YWdnZWQYAyABKAlIAIgBARIYCgtpZl9wcmVmaXhlZBgEIAEoCUgBiAEBQgwKCl9pZl90YWdnZWRCDgoMX2lmX3ByZWZpeGVkInUKBkNoYW5nZRILCgNrZXkYASABKAkSMwoKb3BlcmF0aW9ucxgCIAMoCzIfLnNwaWxsd2F5LnNlc3Npb25zLnYxLk9wZXJhdGlvbhIQCghwcmVmaXhlcxgDIAMoCRIXCg9tYXhfdmFsdWVfYnl0ZXMYBCABKAEi6QEKCU9wZXJhdGlvbhIMCgR0eXBlGAEgASgJEhIKBXZhbHVlGAIgASgMSACIAQESEwoGdHRsX21zGAMgASgBSAGIAQESEQoJa2VlcHNfdHRsGAQgASgIEhIKCmNvbmRpdGlvbnMYBSADKAkSFAoHb3BlcmFuZBgGIAEoDEgCiAEBEi8KCmlmX3ZlcnNpb24YByABKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5TdGFtcBIWCg5yZXR1cm5zX3N0cmluZxgIIAEoCEIICgZfdmFsdWVCCQoHX3R0bF9tc0IKCghfb3BlcmFuZCIzCgZTZWFyY2gSCwoDdGFnGAEgASgJEhIKBWFmdGVyGAIgASgJSACIAQFCCAoGX2FmdGVyIhcKBFNjYW4SDwoHcmVxdWVzdBgBIAEoDCJECgtSZWxpZWZCYXRjaBI1CghtZXNzYWdlcxgBIAMoCzIjLnNwaWxsd2F5LnNlc3Npb25zLnYxLlJlbGllZk1lc3NhZ2UivwYKDVJlbGllZk1lc3NhZ2USCgoCaWQYASABKAESEQoJbWF5X2NhY2hlGAIgASgIEhkKDG1heF9jYWNoZV9tcxgDIAEoAUgBiAEBEjYKCmludmFsaWRhdGUYBCABKAsyIC5zcGlsbHdheS5zZXNzaW9ucy52MS5JbnZhbGlkYXRlSAASLgoGcmVjYWxsGAUgASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuUmVjYWxsSAASLAoFZXZlbnQYBiABKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5FdmVudEgAEi4KBm1pc3NlZBgHIAEoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLlNpZ25hbEgAEi8KB2xlYXZpbmcYCCABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5TaWduYWxIABIvCgdyZXJvdXRlGAkgASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2lnbmFsSAASLwoHcmVuZXdlZBgKIAEoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLlNpZ25hbEgAEjAKB3Nlc3Npb24YCyABKAsyHS5zcGlsbHdheS5zZXNzaW9ucy52MS5TZXNzaW9uSAASLAoFZW5kZWQYDCABKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5FbmRlZEgAEjAKB3JlZnVzZWQYDSABKAsyHS5zcGlsbHdheS5zZXNzaW9ucy52MS5SZWZ1c2VkSAASKgoEa2V5cxgOIAEoCzIaLnNwaWxsd2F5LnNlc3Npb25zLnYxLktleXNIABIwCgdzY2FubmVkGA8gASgLMh0uc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2Nhbm5lZEgAEi0KBW1vdmVkGBAgASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2lnbmFsSAASLwoHdW5rbm93bhgRIAEoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLlNpZ25hbEgAEjIKCm92ZXJsb2FkZWQYEiABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5TaWduYWxIAEIGCgRraW5kQg8KDV9tYXhfY2FjaGVfbXMiGgoKSW52YWxpZGF0ZRIMCgRrZXlzGAEgAygJIhwKBlJlY2FsbBISCgpwYXJ0aXRpb25zGAEgAygNIiIKBUV2ZW50EgwKBGtpbmQYASABKAkSCwoDa2V5GAIgASgJIqcCCgdTZXNzaW9uEhIKBXZhbHVlGAEgASgMSACIAQESLAoHdmVyc2lvbhgCIAEoCzIbLnNwaWxsd2F5LnNlc3Npb25zLnYxLlN0YW1wEhUKDWV4cGlyZXNfaW5fbXMYAyABKAESGgoSaGFyZF9leHBpcmVzX2luX21zGAQgASgBEhcKCm93bl90dGxfbXMYBSABKAFIAYgBARIOCgZhZ2VfbXMYBiABKAESDgoGaXNfbmV3GAcgASgIEg8KB2lzX2hhc2gYCCABKAgSMAoIb3V0Y29tZXMYCSABKAsyHi5zcGlsbHdheS5zZXNzaW9ucy52MS5PdXRjb21lcxISCgppc19kcm9wcGVkGAogASgIQggKBl92YWx1ZUINCgtfb3duX3R0bF9tcyJgCgVFbmRlZBIRCgl3YXNfYWxpdmUYASABKAgSMAoIb3V0Y29tZXMYAiABKAsyHi5zcGlsbHdheS5zZXNzaW9ucy52MS5PdXRjb21lcxISCgppc19kcm9wcGVkGAMgASgIIjsKCE91dGNvbWVzEi8KCG91dGNvbWVzGAEgAygLMh0uc3BpbGx3YXkuc2Vzc2lvbnMudjEuT3V0Y29tZSJYCgdPdXRjb21lEhAKBm51bWJlchgBIAEoAUgAEhAKBnN0cmluZxgCIAEoDEgAEg4KBGhhc2gYAyABKAxIABIRCgdmYWlsdXJlGAQgASgJSABCBgoEa2luZCIZCgdSZWZ1c2VkEg4KBnJlYXNvbhgBIAEoCSIwCgRLZXlzEgwKBGtleXMYASADKAkSEQoEbmV4dBgCIAEoCUgAiAEBQgcKBV9uZXh0IhcKB1NjYW5uZWQSDAoEcGFnZRgBIAEoDGIGcHJvdG8z");
+  fileDesc("CiJzcGlsbHdheS9zZXNzaW9ucy92MS9jaGFubmVsLnByb3RvEhRzcGlsbHdheS5zZXNzaW9ucy52MSIICgZTaWduYWwiIgoFU3RhbXASCwoDbG93GAEgASgPEgwKBGhpZ2gYAiABKA8iQgoKRnJvbnRCYXRjaBI0CghtZXNzYWdlcxgBIAMoCzIiLnNwaWxsd2F5LnNlc3Npb25zLnYxLkZyb250TWVzc2FnZSKZBgoMRnJvbnRNZXNzYWdlEgoKAmlkGAEgASgBEhwKD3N0YXJ0X3dpdGhpbl9tcxgUIAEoDUgBiAEBEi8KB2NvbmZpcm0YAiABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5TaWduYWxIABIvCgdnb29kYnllGAMgASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2lnbmFsSAASMQoJc3Vic2NyaWJlGAQgASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2lnbmFsSAASMwoLdW5zdWJzY3JpYmUYBSABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5TaWduYWxIABItCgVyZW5ldxgGIAEoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLlNpZ25hbEgAEioKBHJlYWQYByABKAsyGi5zcGlsbHdheS5zZXNzaW9ucy52MS5SZWFkSAASKgoEcGVlaxgIIAEoCzIaLnNwaWxsd2F5LnNlc3Npb25zLnYxLlBlZWtIABIsCgV3cml0ZRgJIAEoCzIbLnNwaWxsd2F5LnNlc3Npb25zLnYxLldyaXRlSAASMAoHcmVzZXJ2ZRgKIAEoCzIdLnNwaWxsd2F5LnNlc3Npb25zLnYxLlJlc2VydmVIABIsCgV0b3VjaBgLIAEoCzIbLnNwaWxsd2F5LnNlc3Npb25zLnYxLlRvdWNoSAASKAoDZW5kGAwgASgLMhkuc3BpbGx3YXkuc2Vzc2lvbnMudjEuRW5kSAASLgoGY2hhbmdlGA0gASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuQ2hhbmdlSAASLgoGc2VhcmNoGA4gASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2VhcmNoSAASKgoEc2NhbhgPIAEoCzIaLnNwaWxsd2F5LnNlc3Npb25zLnYxLlNjYW5IABIuCgZyZXRhaW4YECABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5SZXRhaW5IAEIGCgRraW5kQhIKEF9zdGFydF93aXRoaW5fbXMiEwoEUmVhZBILCgNrZXkYASABKAkiXgoEUGVlaxILCgNrZXkYASABKAkSCwoDdGFnGAIgASgJEhIKCndpdGhfdmFsdWUYAyABKAgSGAoLaWZfcHJlZml4ZWQYBCABKAlIAIgBAUIOCgxfaWZfcHJlZml4ZWQingIKBVdyaXRlEgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoDBITCgZ0dGxfbXMYAyABKAFIAIgBARIXCgptYXhfYWdlX21zGAQgASgBSAGIAQESLQoIZXhwZWN0ZWQYBSABKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5TdGFtcBIMCgR0YWdzGAYgAygJEhEKCXNldHNfdGFncxgHIAEoCBIQCghwcmVmaXhlcxgIIAMoCRITCgtpZl9yZXNlcnZlZBgJIAEoCBITCgtpc19pbnRlcm5hbBgKIAEoCBINCgVyZW5ldxgLIAEoCBIWCg5pbmhlcml0ZWRfdGFncxgMIAMoCUIJCgdfdHRsX21zQg0KC19tYXhfYWdlX21zImQKBlJldGFpbhILCgNrZXkYASABKAkSDAoEdGFncxgCIAMoCRItCghleHBlY3RlZBgDIAEoCzIbLnNwaWxsd2F5LnNlc3Npb25zLnYxLlN0YW1wEhAKCHByZWZpeGVzGAQgAygJIiQKB1Jlc2VydmUSCwoDa2V5GAEgASgJEgwKBHRhZ3MYAiADKAkiRwoFVG91Y2gSCwoDa2V5GAEgASgJEhMKBnR0bF9tcxgCIAEoAUgAiAEBEhEKCWlmX25vX3R0bBgDIAEoCEIJCgdfdHRsX21zInMKA0VuZBILCgNrZXkYASABKAkSDwoHcmV2b2tlcxgCIAEoCBIWCglpZl90YWdnZWQYAyABKAlIAIgBARIYCgtpZl9wcmVmaXhlZBgEIAEoCUgBiAEBQgwKCl9pZl90YWdnZWRCDgoMX2lmX3ByZWZpeGVkInUKBkNoYW5nZRILCgNrZXkYASABKAkSMwoKb3BlcmF0aW9ucxgCIAMoCzIfLnNwaWxsd2F5LnNlc3Npb25zLnYxLk9wZXJhdGlvbhIQCghwcmVmaXhlcxgDIAMoCRIXCg9tYXhfdmFsdWVfYnl0ZXMYBCABKAEi6QEKCU9wZXJhdGlvbhIMCgR0eXBlGAEgASgJEhIKBXZhbHVlGAIgASgMSACIAQESEwoGdHRsX21zGAMgASgBSAGIAQESEQoJa2VlcHNfdHRsGAQgASgIEhIKCmNvbmRpdGlvbnMYBSADKAkSFAoHb3BlcmFuZBgGIAEoDEgCiAEBEi8KCmlmX3ZlcnNpb24YByABKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5TdGFtcBIWCg5yZXR1cm5zX3N0cmluZxgIIAEoCEIICgZfdmFsdWVCCQoHX3R0bF9tc0IKCghfb3BlcmFuZCIzCgZTZWFyY2gSCwoDdGFnGAEgASgJEhIKBWFmdGVyGAIgASgJSACIAQFCCAoGX2FmdGVyIhcKBFNjYW4SDwoHcmVxdWVzdBgBIAEoDCJECgtSZWxpZWZCYXRjaBI1CghtZXNzYWdlcxgBIAMoCzIjLnNwaWxsd2F5LnNlc3Npb25zLnYxLlJlbGllZk1lc3NhZ2UivwYKDVJlbGllZk1lc3NhZ2USCgoCaWQYASABKAESEQoJbWF5X2NhY2hlGAIgASgIEhkKDG1heF9jYWNoZV9tcxgDIAEoAUgBiAEBEjYKCmludmFsaWRhdGUYBCABKAsyIC5zcGlsbHdheS5zZXNzaW9ucy52MS5JbnZhbGlkYXRlSAASLgoGcmVjYWxsGAUgASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuUmVjYWxsSAASLAoFZXZlbnQYBiABKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5FdmVudEgAEi4KBm1pc3NlZBgHIAEoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLlNpZ25hbEgAEi8KB2xlYXZpbmcYCCABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5TaWduYWxIABIvCgdyZXJvdXRlGAkgASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2lnbmFsSAASLwoHcmVuZXdlZBgKIAEoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLlNpZ25hbEgAEjAKB3Nlc3Npb24YCyABKAsyHS5zcGlsbHdheS5zZXNzaW9ucy52MS5TZXNzaW9uSAASLAoFZW5kZWQYDCABKAsyGy5zcGlsbHdheS5zZXNzaW9ucy52MS5FbmRlZEgAEjAKB3JlZnVzZWQYDSABKAsyHS5zcGlsbHdheS5zZXNzaW9ucy52MS5SZWZ1c2VkSAASKgoEa2V5cxgOIAEoCzIaLnNwaWxsd2F5LnNlc3Npb25zLnYxLktleXNIABIwCgdzY2FubmVkGA8gASgLMh0uc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2Nhbm5lZEgAEi0KBW1vdmVkGBAgASgLMhwuc3BpbGx3YXkuc2Vzc2lvbnMudjEuU2lnbmFsSAASLwoHdW5rbm93bhgRIAEoCzIcLnNwaWxsd2F5LnNlc3Npb25zLnYxLlNpZ25hbEgAEjIKCm92ZXJsb2FkZWQYEiABKAsyHC5zcGlsbHdheS5zZXNzaW9ucy52MS5TaWduYWxIAEIGCgRraW5kQg8KDV9tYXhfY2FjaGVfbXMiGgoKSW52YWxpZGF0ZRIMCgRrZXlzGAEgAygJIhwKBlJlY2FsbBISCgpwYXJ0aXRpb25zGAEgAygNIiIKBUV2ZW50EgwKBGtpbmQYASABKAkSCwoDa2V5GAIgASgJIqcCCgdTZXNzaW9uEhIKBXZhbHVlGAEgASgMSACIAQESLAoHdmVyc2lvbhgCIAEoCzIbLnNwaWxsd2F5LnNlc3Npb25zLnYxLlN0YW1wEhUKDWV4cGlyZXNfaW5fbXMYAyABKAESGgoSaGFyZF9leHBpcmVzX2luX21zGAQgASgBEhcKCm93bl90dGxfbXMYBSABKAFIAYgBARIOCgZhZ2VfbXMYBiABKAESDgoGaXNfbmV3GAcgASgIEg8KB2lzX2hhc2gYCCABKAgSMAoIb3V0Y29tZXMYCSABKAsyHi5zcGlsbHdheS5zZXNzaW9ucy52MS5PdXRjb21lcxISCgppc19kcm9wcGVkGAogASgIQggKBl92YWx1ZUINCgtfb3duX3R0bF9tcyJgCgVFbmRlZBIRCgl3YXNfYWxpdmUYASABKAgSMAoIb3V0Y29tZXMYAiABKAsyHi5zcGlsbHdheS5zZXNzaW9ucy52MS5PdXRjb21lcxISCgppc19kcm9wcGVkGAMgASgIIjsKCE91dGNvbWVzEi8KCG91dGNvbWVzGAEgAygLMh0uc3BpbGx3YXkuc2Vzc2lvbnMudjEuT3V0Y29tZSJYCgdPdXRjb21lEhAKBm51bWJlchgBIAEoAUgAEhAKBnN0cmluZxgCIAEoDEgAEg4KBGhhc2gYAyABKAxIABIRCgdmYWlsdXJlGAQgASgJSABCBgoEa2luZCIZCgdSZWZ1c2VkEg4KBnJlYXNvbhgBIAEoCSIwCgRLZXlzEgwKBGtleXMYASADKAkSEQoEbmV4dBgCIAEoCUgAiAEBQgcKBV9uZXh0IhcKB1NjYW5uZWQSDAoEcGFnZRgBIAEoDGIGcHJvdG8z");
 
 /**
  * A message without content.
@@ -184,6 +184,12 @@ export type FrontMessage = Message<"spillway.sessions.v1.FrontMessage"> & {
      */
     value: Scan;
     case: "scan";
+  } | {
+    /**
+     * @generated from field: spillway.sessions.v1.Retain retain = 16;
+     */
+    value: Retain;
+    case: "retain";
   } | { case: undefined; value?: undefined };
 };
 
@@ -303,6 +309,11 @@ export type Write = Message<"spillway.sessions.v1.Write"> & {
    * @generated from field: bool renew = 11;
    */
   renew: boolean;
+
+  /**
+   * @generated from field: repeated string inherited_tags = 12;
+   */
+  inheritedTags: string[];
 };
 
 /**
@@ -311,6 +322,38 @@ export type Write = Message<"spillway.sessions.v1.Write"> & {
  */
 export const WriteSchema: GenMessage<Write> = /*@__PURE__*/
   messageDesc(file_spillway_sessions_v1_channel, 6);
+
+/**
+ * @generated from message spillway.sessions.v1.Retain
+ */
+export type Retain = Message<"spillway.sessions.v1.Retain"> & {
+  /**
+   * @generated from field: string key = 1;
+   */
+  key: string;
+
+  /**
+   * @generated from field: repeated string tags = 2;
+   */
+  tags: string[];
+
+  /**
+   * @generated from field: spillway.sessions.v1.Stamp expected = 3;
+   */
+  expected?: Stamp | undefined;
+
+  /**
+   * @generated from field: repeated string prefixes = 4;
+   */
+  prefixes: string[];
+};
+
+/**
+ * Describes the message spillway.sessions.v1.Retain.
+ * Use `create(RetainSchema)` to create a new message.
+ */
+export const RetainSchema: GenMessage<Retain> = /*@__PURE__*/
+  messageDesc(file_spillway_sessions_v1_channel, 7);
 
 /**
  * @generated from message spillway.sessions.v1.Reserve
@@ -332,7 +375,7 @@ export type Reserve = Message<"spillway.sessions.v1.Reserve"> & {
  * Use `create(ReserveSchema)` to create a new message.
  */
 export const ReserveSchema: GenMessage<Reserve> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 7);
+  messageDesc(file_spillway_sessions_v1_channel, 8);
 
 /**
  * @generated from message spillway.sessions.v1.Touch
@@ -359,7 +402,7 @@ export type Touch = Message<"spillway.sessions.v1.Touch"> & {
  * Use `create(TouchSchema)` to create a new message.
  */
 export const TouchSchema: GenMessage<Touch> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 8);
+  messageDesc(file_spillway_sessions_v1_channel, 9);
 
 /**
  * @generated from message spillway.sessions.v1.End
@@ -391,7 +434,7 @@ export type End = Message<"spillway.sessions.v1.End"> & {
  * Use `create(EndSchema)` to create a new message.
  */
 export const EndSchema: GenMessage<End> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 9);
+  messageDesc(file_spillway_sessions_v1_channel, 10);
 
 /**
  * @generated from message spillway.sessions.v1.Change
@@ -423,7 +466,7 @@ export type Change = Message<"spillway.sessions.v1.Change"> & {
  * Use `create(ChangeSchema)` to create a new message.
  */
 export const ChangeSchema: GenMessage<Change> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 10);
+  messageDesc(file_spillway_sessions_v1_channel, 11);
 
 /**
  * @generated from message spillway.sessions.v1.Operation
@@ -479,7 +522,7 @@ export type Operation = Message<"spillway.sessions.v1.Operation"> & {
  * Use `create(OperationSchema)` to create a new message.
  */
 export const OperationSchema: GenMessage<Operation> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 11);
+  messageDesc(file_spillway_sessions_v1_channel, 12);
 
 /**
  * @generated from message spillway.sessions.v1.Search
@@ -501,7 +544,7 @@ export type Search = Message<"spillway.sessions.v1.Search"> & {
  * Use `create(SearchSchema)` to create a new message.
  */
 export const SearchSchema: GenMessage<Search> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 12);
+  messageDesc(file_spillway_sessions_v1_channel, 13);
 
 /**
  * @generated from message spillway.sessions.v1.Scan
@@ -520,7 +563,7 @@ export type Scan = Message<"spillway.sessions.v1.Scan"> & {
  * Use `create(ScanSchema)` to create a new message.
  */
 export const ScanSchema: GenMessage<Scan> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 13);
+  messageDesc(file_spillway_sessions_v1_channel, 14);
 
 /**
  * From a relief pod.
@@ -539,7 +582,7 @@ export type ReliefBatch = Message<"spillway.sessions.v1.ReliefBatch"> & {
  * Use `create(ReliefBatchSchema)` to create a new message.
  */
 export const ReliefBatchSchema: GenMessage<ReliefBatch> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 14);
+  messageDesc(file_spillway_sessions_v1_channel, 15);
 
 /**
  * @generated from message spillway.sessions.v1.ReliefMessage
@@ -669,7 +712,7 @@ export type ReliefMessage = Message<"spillway.sessions.v1.ReliefMessage"> & {
  * Use `create(ReliefMessageSchema)` to create a new message.
  */
 export const ReliefMessageSchema: GenMessage<ReliefMessage> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 15);
+  messageDesc(file_spillway_sessions_v1_channel, 16);
 
 /**
  * @generated from message spillway.sessions.v1.Invalidate
@@ -686,7 +729,7 @@ export type Invalidate = Message<"spillway.sessions.v1.Invalidate"> & {
  * Use `create(InvalidateSchema)` to create a new message.
  */
 export const InvalidateSchema: GenMessage<Invalidate> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 16);
+  messageDesc(file_spillway_sessions_v1_channel, 17);
 
 /**
  * @generated from message spillway.sessions.v1.Recall
@@ -703,7 +746,7 @@ export type Recall = Message<"spillway.sessions.v1.Recall"> & {
  * Use `create(RecallSchema)` to create a new message.
  */
 export const RecallSchema: GenMessage<Recall> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 17);
+  messageDesc(file_spillway_sessions_v1_channel, 18);
 
 /**
  * @generated from message spillway.sessions.v1.Event
@@ -727,7 +770,7 @@ export type Event = Message<"spillway.sessions.v1.Event"> & {
  * Use `create(EventSchema)` to create a new message.
  */
 export const EventSchema: GenMessage<Event> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 18);
+  messageDesc(file_spillway_sessions_v1_channel, 19);
 
 /**
  * @generated from message spillway.sessions.v1.Session
@@ -791,7 +834,7 @@ export type Session = Message<"spillway.sessions.v1.Session"> & {
  * Use `create(SessionSchema)` to create a new message.
  */
 export const SessionSchema: GenMessage<Session> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 19);
+  messageDesc(file_spillway_sessions_v1_channel, 20);
 
 /**
  * @generated from message spillway.sessions.v1.Ended
@@ -820,7 +863,7 @@ export type Ended = Message<"spillway.sessions.v1.Ended"> & {
  * Use `create(EndedSchema)` to create a new message.
  */
 export const EndedSchema: GenMessage<Ended> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 20);
+  messageDesc(file_spillway_sessions_v1_channel, 21);
 
 /**
  * @generated from message spillway.sessions.v1.Outcomes
@@ -837,7 +880,7 @@ export type Outcomes = Message<"spillway.sessions.v1.Outcomes"> & {
  * Use `create(OutcomesSchema)` to create a new message.
  */
 export const OutcomesSchema: GenMessage<Outcomes> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 21);
+  messageDesc(file_spillway_sessions_v1_channel, 22);
 
 /**
  * @generated from message spillway.sessions.v1.Outcome
@@ -882,7 +925,7 @@ export type Outcome = Message<"spillway.sessions.v1.Outcome"> & {
  * Use `create(OutcomeSchema)` to create a new message.
  */
 export const OutcomeSchema: GenMessage<Outcome> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 22);
+  messageDesc(file_spillway_sessions_v1_channel, 23);
 
 /**
  * @generated from message spillway.sessions.v1.Refused
@@ -899,7 +942,7 @@ export type Refused = Message<"spillway.sessions.v1.Refused"> & {
  * Use `create(RefusedSchema)` to create a new message.
  */
 export const RefusedSchema: GenMessage<Refused> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 23);
+  messageDesc(file_spillway_sessions_v1_channel, 24);
 
 /**
  * @generated from message spillway.sessions.v1.Keys
@@ -921,7 +964,7 @@ export type Keys = Message<"spillway.sessions.v1.Keys"> & {
  * Use `create(KeysSchema)` to create a new message.
  */
 export const KeysSchema: GenMessage<Keys> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 24);
+  messageDesc(file_spillway_sessions_v1_channel, 25);
 
 /**
  * @generated from message spillway.sessions.v1.Scanned
@@ -940,5 +983,5 @@ export type Scanned = Message<"spillway.sessions.v1.Scanned"> & {
  * Use `create(ScannedSchema)` to create a new message.
  */
 export const ScannedSchema: GenMessage<Scanned> = /*@__PURE__*/
-  messageDesc(file_spillway_sessions_v1_channel, 25);
+  messageDesc(file_spillway_sessions_v1_channel, 26);
 

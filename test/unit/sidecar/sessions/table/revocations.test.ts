@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { full } from "../../../../../sidecar/sessions/table/session-table.ts";
+import { noStamp, stampAfter } from "../../../../../runtime/pure/stamp.ts";
+import { full, revoked } from "../../../../../sidecar/sessions/table/session-table.ts";
 import { counterBytes } from "../../../../../sidecar/sessions/table/sizes.ts";
 import { TableKey } from "../../../../../sidecar/sessions/table/table-key.ts";
 import { entryOf, Killed, tableRig } from "../../../../support/table-rig.ts";
@@ -119,6 +120,47 @@ test("falls back to a scan when the revocation list is full, and evicts no other
   expect(told).toBe(0);
   expect(rig.table.revocations.count(1)).toBeLessThanOrEqual(revocationSets * 8);
   expect(rig.get("first", 1)).toBeUndefined();
+});
+
+describe("a tag is not inherited across its revocation", () => {
+  function isRefused(rig: Rig, ancestorMs: number, nowMs: number): boolean {
+    const tag = tagOf(rig, "ann");
+    const inherits = [{ tag, version: stampAfter(ancestorMs, noStamp) }];
+    const entry = { ...entryOf(new Uint8Array(1), 1e9), tags: [tag], inherits };
+    return rig.table.set(rig.keyOf("successor"), entry, nowMs) === revoked;
+  }
+
+  function fillRows(rig: Rig, atMs: number): void {
+    write(rig, "other", ["bea"], { atMs });
+    for (let tag = 0; rig.table.revocations.count(atMs) < 8 * rig.layout.revocationSets; tag += 1) {
+      // The low byte keeps these tags away from the watermark of Ann.
+      const { low, high } = tagOf(rig, `tag-${String(tag)}`);
+      const other = { low, high: (high & ~0xff) | (~tagOf(rig, "ann").high & 0xff) };
+      rig.table.revokeTag(other, atMs);
+    }
+  }
+
+  test("if that got no row, not even from an entry that was written during its scan", () => {
+    const rig = tableRig(shape);
+    fillRows(rig, 1);
+    expect(isRefused(rig, 1, 2)).toBe(false);
+    rig.table.revokeTag(tagOf(rig, "ann"), 10);
+    expect([5, 20, 2_000].map((ms) => isRefused(rig, ms, 3_000))).toEqual([true, true, false]);
+  });
+
+  test("if its row was reused", () => {
+    const rig = tableRig(shape);
+    rig.table.revokeTag(tagOf(rig, "ann"), 10);
+    fillRows(rig, 20);
+    expect([5, 15].map((ms) => isRefused(rig, ms, 30))).toEqual([true, false]);
+  });
+
+  test("if the table was replaced", () => {
+    const [earlier, rig] = [tableRig(shape), tableRig(shape)];
+    earlier.table.revokeTag(tagOf(earlier, "ann"), 10);
+    rig.table.revocations.succeed(earlier.table.revocations, 20);
+    expect([5, 15].map((ms) => isRefused(rig, ms, 30))).toEqual([true, false]);
+  });
 });
 
 test("reports failure when the revocation list is full and a set is locked", () => {

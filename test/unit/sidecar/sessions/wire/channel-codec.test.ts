@@ -72,6 +72,13 @@ const call: fc.Arbitrary<Call> = fc.oneof(
     ifPrefixed: optional(tag),
   }),
   fc.record({ type: is("reserve"), key, tags: fc.array(tag, { maxLength: tableLimits.maxTags }) }),
+  fc.record({
+    type: is("retain"),
+    key,
+    tags: fc.array(tag, { maxLength: 8 }),
+    expected: optional(version),
+    prefixes: optional(prefixes),
+  }),
   fc.record({ type: is("search"), tag, after: optional(key) }),
   fc.record({
     type: is("write"),
@@ -84,6 +91,7 @@ const call: fc.Arbitrary<Call> = fc.oneof(
       maxAgeMs: optional(duration),
       tags: optional(fc.array(tag, { maxLength: tableLimits.maxTags })),
       expected: optional(version),
+      inheritedTags: optional(fc.array(tag, { minLength: 1, maxLength: 8 })),
       renew: optional(fc.constant(true)),
       prefixes: optional(prefixes),
     }),

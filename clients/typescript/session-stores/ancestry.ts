@@ -1,0 +1,59 @@
+/**
+ * Lets a revocation reach the sessions that descend from those that it ends.
+ *
+ * **The problem.** A route renews the session and puts its user back. In between, no stored session
+ * has the user's tag, so a revocation finds nothing. A thief who loops on that route survives it.
+ *
+ * **The rule.** When a revocation has returned, no session that descends from a revoked one has its
+ * tag. A session descends from the one that its request read before `regenerate`.
+ *
+ * **The protocol.** A request remembers, for each tag that it gives up, the id and version of the
+ * session that last had it. A save that brings the tag back *inherits* it from there, and fails
+ * if the tag was revoked since. The check is part of the write, because Express sends the cookie
+ * before its save has ended, and a session that existed for a moment could be renewed again.
+ * `table/revocations.ts` and `front/inheritance.ts` of `sidecar/sessions` make that check.
+ *
+ * An ancestry ends with its request. A later request knows only the user of the stored session, so
+ * if that has none, setting one is a sign-in.
+ */
+import type { InheritedTag, SessionVersion } from "../index.ts";
+
+const ancestries = new WeakMap<object, Ancestry>();
+
+/** The tags that the earlier sessions of one request have had. */
+export class Ancestry {
+  readonly #tags = new Map<string, InheritedTag>();
+
+  static of(request: object): Ancestry {
+    const ancestry = ancestries.get(request) ?? new Ancestry();
+    ancestries.set(request, ancestry);
+    return ancestry;
+  }
+
+  static exists(request: object): boolean {
+    return ancestries.has(request);
+  }
+
+  static forget(request: object): void {
+    ancestries.delete(request);
+  }
+
+  /** Records that a session has just been stored with these tags. */
+  addStored(tags: readonly string[], id: string, version: SessionVersion): void {
+    for (const tag of tags) this.#tags.set(tag, { tag, id, version });
+  }
+
+  /** Records that a session had these tags when it was read. Newer knowledge stays. */
+  addRead(tags: readonly string[], id: string, version: SessionVersion): void {
+    const unknown = tags.filter((tag) => !this.#tags.has(tag));
+    this.addStored(unknown, id, version);
+  }
+
+  /**
+   * What a write with these tags inherits.
+   * @param renewedId The id, if the write renews it. It would otherwise forget its former tags.
+   */
+  inheritedBy(tags: readonly string[], renewedId: string | undefined): InheritedTag[] {
+    return [...this.#tags.values()].filter(({ tag, id }) => tags.includes(tag) || id === renewedId);
+  }
+}
