@@ -47,7 +47,9 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
     simulate("queues", 500),
     simulate("table", 500),
     simulate("jobs", 500),
-    ...["dedicated", "membership", "repeats", "work"].map((name) => simulate(name, 100)),
+    ...["dedicated", "extremes", "membership", "repeats", "work"].map((name) =>
+      simulate(name, 100),
+    ),
   ],
   tortures: [
     "npm run torture -- linearizability --histories 100",

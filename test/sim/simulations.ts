@@ -8,13 +8,17 @@ import { replicationBreaks } from "./breaks/replication-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
 import { tableBreaks } from "./breaks/table-breaks.ts";
 import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
-import { workBreaks } from "./breaks/work-breaks.ts";
+import { extremesBreaks, workBreaks } from "./breaks/work-breaks.ts";
 
 /** A simulation by name: its breaks, and how to load it (after a break was installed). */
 export const simulations = {
   dedicated: {
     breaks: dedicatedBreaks,
     load: async () => (await import("./replication/scenario.ts")).runDedicatedSimulation,
+  },
+  extremes: {
+    breaks: extremesBreaks,
+    load: async () => (await import("./work/extremes-scenario.ts")).runExtremesSimulation,
   },
   jobs: {
     breaks: jobsBreaks,

@@ -2,6 +2,7 @@
  * The small size of the work simulation. The real size: `npm run sim -- work --seeds 2000`.
  */
 import { expect, test } from "vitest";
+import { runExtremesSimulation } from "./work/extremes-scenario.ts";
 import { runWorkSimulation } from "./work/scenario.ts";
 
 test("queues and workers violate no invariant through the faults of 40 seeds", () => {
@@ -22,6 +23,14 @@ test("queues and workers violate no invariant through the faults of 40 seeds", (
   expect(facts.shared).toBeGreaterThan(4_000);
   expect(facts.late).toBeGreaterThan(400);
 });
+
+// Without the cap on a provider's credit, the first of these seeds stalls.
+test.each([25, 26, 27])(
+  "work goes on with settings at the ends of their ranges: seed %i",
+  (seed) => {
+    expect(runExtremesSimulation(seed).violation).toBeUndefined();
+  },
+);
 
 test("the same seed gives the same run", () => {
   const [first, second] = [runWorkSimulation(7), runWorkSimulation(7)];

@@ -7,7 +7,8 @@ import type { CapabilityState } from "./capability-state.ts";
 import { leaseKey, type PoolChannel, type Target, type TargetRefusal } from "./held-lease.ts";
 import { handleRenewed, renewLeases, resendPending } from "./lease-renewal.ts";
 import { observeIncarnation } from "./lost-queue.ts";
-import { maxLeasesPerMessage, toDemand } from "../core/messages.ts";
+import { maxHeldLeases } from "../core/credit-limits.ts";
+import { toDemand } from "../core/messages.ts";
 import { maxLeaseMs } from "../core/limits.ts";
 import { chosenCount, recordAttempt, removeIfUnused } from "./target.ts";
 
@@ -214,7 +215,7 @@ function helloMessage(state: CapabilityState, target: Target): ToDemand {
     ...leases.filter((lease) => lease.phase === "running"),
     ...leases.filter((lease) => lease.phase === "settling"),
   ]
-    .slice(0, maxLeasesPerMessage)
+    .slice(0, maxHeldLeases)
     .map((lease) => lease.wire);
   const { contract, name, options } = state;
   return toDemand({

@@ -20,9 +20,7 @@ import type { CapabilityComponents } from "../core/ports.ts";
 import { WaitingPulls } from "./waiting-pulls.ts";
 import { countRefusedResult, type RefusedResults } from "./refused-result.ts";
 import { LeaseTokenWriter } from "../core/ticket.ts";
-
-/** The pool gives no credit while this many settlements are unconfirmed. */
-const maxUnconfirmed = 1_000;
+import { maxChannelCredit, maxUnconfirmed } from "../core/credit-limits.ts";
 
 /** The state that the parts of a CapabilityPool share, and the effects of the current tick. */
 export class CapabilityState {
@@ -169,7 +167,7 @@ export class CapabilityState {
     if (this.leases.size - this.leases.occupied >= maxUnconfirmed) return 0;
     const lingering = nowMs < this.lingerUntilMs ? this.lingerSlots : 0;
     const free = Math.min(this.options.concurrency - this.running, this.pulls.wanted + lingering);
-    return Math.max(0, free + ahead - this.parked.length);
+    return Math.max(0, Math.min(free + ahead - this.parked.length, maxChannelCredit));
   }
 
   /** Sends a demand its new cumulative delivery limit. */

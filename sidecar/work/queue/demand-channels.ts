@@ -12,12 +12,10 @@ import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { WorkPeer } from "./demand-events.ts";
 import type { DemandProvider } from "../core/item.ts";
+import { maxChannelCredit } from "../core/credit-limits.ts";
 
 /** The maximum number of channels of one queue, admitted or not. */
 export const maxChannels = 4_096;
-
-/** The cap on a channel's credit, whatever its provider sends. No capability has more slots. */
-export const maxChannelCredit = 1_000;
 
 /**
  * A provider gets no more items while it has not sent Started for this many bytes of requests.

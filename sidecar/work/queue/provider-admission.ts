@@ -10,9 +10,7 @@ import type { DemandState } from "./demand-state.ts";
 import type { DemandProvider, Item } from "../core/item.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import { providersOf, toProvider } from "../core/messages.ts";
-
-/** The maximum number of leases in one Hello. */
-const maxHeldLeases = 1_000;
+import { maxHeldLeases } from "../core/credit-limits.ts";
 
 /** Full asks the provider to retry after a random delay of one to two times this. */
 const retryAfterMs = 1_000;

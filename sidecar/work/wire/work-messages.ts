@@ -7,9 +7,10 @@ import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/w
 import { errorMessage } from "../../../runtime/error-message.ts";
 import type { Codec } from "../../../runtime/protobuf/codec.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
+import { maxHeldLeases } from "../core/credit-limits.ts";
 
 export const workMessageLimits = {
-  /** Leases in one Renew, Started, Hello, Admit or Settled. */
+  /** Leases in one Renew, Renewed, Started or Settled. */
   leases: 1_000,
   /** Items in one Deliver. */
   deliveries: 1_000,
@@ -83,7 +84,7 @@ function validateToDemand(message: ToDemand): string | undefined {
   switch (kind.case) {
     case "hello":
       return (
-        tooMany("held leases", kind.value.held.length, workMessageLimits.leases) ??
+        tooMany("held leases", kind.value.held.length, maxHeldLeases) ??
         tooLong("demand", kind.value.demand, workMessageLimits.nameLength) ??
         tooLong("request", kind.value.request, workMessageLimits.nameLength) ??
         tooLong("response", kind.value.response, workMessageLimits.nameLength) ??
@@ -130,7 +131,7 @@ function validateToProvider(message: ToProvider): string | undefined {
       );
     case "admit":
       return (
-        tooMany("renewed leases", kind.value.renewed.length, workMessageLimits.leases) ??
+        tooMany("renewed leases", kind.value.renewed.length, maxHeldLeases) ??
         validateIncarnation(kind.value.incarnation)
       );
     case "renewed":

@@ -222,3 +222,15 @@ export const workBreaks: readonly SourceBreak[] = [
     to: "    const duplicate = false;\n",
   },
 ];
+
+/** These show only with settings at the ends of their ranges. */
+export const extremesBreaks: readonly SourceBreak[] = [
+  {
+    name: "credit-above-the-cap",
+    checker: "liveness",
+    file: "sidecar/work/provider/capability-state.ts",
+    from: "Math.min(free + ahead - this.parked.length, maxChannelCredit)",
+    to: "free + ahead - this.parked.length",
+    firstSeed: 25,
+  },
+];

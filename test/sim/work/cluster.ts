@@ -25,6 +25,8 @@ export interface Place {
   readonly workers: readonly WorkerHabits[];
   /** Of the items that its producers add; those that come more than once are more likely. */
   readonly mixture?: readonly ItemBehaviour[];
+  /** The most items that a producer adds at once. @default 12 */
+  readonly maxBurst?: number;
 }
 
 interface Living {
@@ -140,7 +142,7 @@ export class Cluster {
         ...(place.mixture && { mixture: place.mixture }),
       });
       living.producers.set(name, producer);
-      producer.produce(this.#producing.untilMs, this.#producing.meanGapMs);
+      producer.produce(this.#producing.untilMs, this.#producing.meanGapMs, place.maxBurst);
       this.#announce(node, name);
     }
     if (node.capability !== undefined) {

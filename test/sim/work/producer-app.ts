@@ -58,10 +58,10 @@ export class ProducerApp {
   }
 
   /** Adds items until a moment. */
-  produce(untilMs: number, meanGapMs: number): void {
+  produce(untilMs: number, meanGapMs: number, maxBurst = 12): void {
     const next = (): void => {
       if (!this.#node.alive || this.#isOver || this.#world.nowMs >= untilMs) return;
-      const burst = this.#random.chance(0.1) ? this.#random.integer(2, 12) : 1;
+      const burst = this.#random.chance(0.1) ? this.#random.integer(2, maxBurst) : 1;
       for (let index = 0; index < burst; index++) this.#add();
       if (this.#random.chance(0.06)) this.#cancelSome();
       if (this.#random.chance(0.06)) this.#takeDead();

@@ -35,14 +35,11 @@ const progressTimeMs = 60_000;
  */
 const longestCallMs = 20_000;
 
-/** Runs one seed. */
-export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
-  const random = new SeededRandom(seed);
-  const world = new World();
+/** The checkers of leases and credit. */
+export function workCheckers() {
   const ledger = new LeaseLedger();
   const outcomes = new OneOutcome();
   const work = new WorkBound();
-  const turns = new TurnCount();
   const watchers = [
     ledger,
     outcomes,
@@ -58,14 +55,22 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
     new Bounds(),
     new StartedFirst(),
     work,
-    turns,
   ];
+  return { watchers, outcomes, work };
+}
+
+/** Runs one seed. */
+export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
+  const random = new SeededRandom(seed);
+  const world = new World();
+  const { watchers, outcomes, work } = workCheckers();
+  const turns = new TurnCount();
   const maxDelayMs = random.pick([2, 10, 60]);
   const cluster = new Cluster({
     world,
     random: random.fork(),
     turns: turnHabits(random),
-    watchers,
+    watchers: [...watchers, turns],
     log: work,
     weather: { minDelayMs: 0.2, maxDelayMs, maxNoticeMs: 3_000 },
   });
@@ -128,7 +133,7 @@ interface FaultPlan {
   readonly facts: { kills: number; breaks: number; crashes: number };
 }
 
-function scheduleFaults(plan: FaultPlan): void {
+export function scheduleFaults(plan: FaultPlan): void {
   const { world, random, cluster, faultsUntilMs, facts } = plan;
   const meanGapMs = random.pick([300, 1_000, 3_000]);
   const strike = (): void => {

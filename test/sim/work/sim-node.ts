@@ -2,8 +2,14 @@
  * A simulated sidecar: its engines, the pump that feeds them, the channels between their links and
  * the sessions. Decides nothing: what it does with an effect is what sidecar/node does.
  */
-import { fromBinary, toBinary } from "@bufbuild/protobuf";
-import { ToDemandSchema, ToProviderSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
+import {
+  decodeToDemand,
+  decodeToProvider,
+  encodeToDemand,
+  encodeToProvider,
+  type WorkDecodeResult,
+} from "../../../sidecar/work/wire/work-messages.ts";
 import type {
   CapabilityEffect,
   CapabilityInput,
@@ -50,6 +56,14 @@ function contractOf({ incarnation }: WorkPeer): WorkContract {
 }
 
 const judgeContracts: ContractComparer = () => ({ difference: undefined, isVerified: true });
+
+const slabs = new SlabAllocator();
+
+/** A sidecar would close the connection for a message that exceeds a limit. */
+function accepted<Message>(decoded: WorkDecodeResult<Message>): Message {
+  if (!decoded.ok) throw new Error(decoded.reason);
+  return decoded.value;
+}
 
 /** The period of every schedule, whatever its expression. */
 const schedulePeriodMs = 4_000;
@@ -217,7 +231,7 @@ export class SimNode {
       onMessage: (channel, bytes) => {
         const channelId = this.#poolLinks.get(this.#key(session(), channel));
         if (!this.alive || channelId === undefined) return;
-        const message = fromBinary(ToProviderSchema, bytes);
+        const message = accepted(decodeToProvider(bytes, slabs));
         this.#world.note(
           () =>
             `${this.self.nodeId} ← ${peer.nodeId} link ${String(channelId)}: ${brief(message.kind)}`,
@@ -258,7 +272,7 @@ export class SimNode {
   }
 
   #demandMessage(peer: WorkPeer, session: SimSession, channel: number, bytes: Uint8Array): void {
-    const message = fromBinary(ToDemandSchema, bytes);
+    const message = accepted(decodeToDemand(bytes, slabs));
     const key = this.#key(session, channel);
     let known = this.#demandLinks.get(key);
     if (known === undefined) {
@@ -409,7 +423,7 @@ export class SimNode {
       case "send": {
         const channel = this.#demandChannels.get(effect.channelId);
         if (channel === undefined) return;
-        const bytes = toBinary(ToProviderSchema, effect.message);
+        const bytes = encodeToProvider(effect.message);
         channel.session.send("dialler", channel.channel, bytes);
         return;
       }
@@ -453,7 +467,7 @@ export class SimNode {
       case "send": {
         const channel = this.#poolChannels.get(effect.channelId);
         if (channel === undefined) return;
-        const bytes = toBinary(ToDemandSchema, effect.message);
+        const bytes = encodeToDemand(effect.message);
         channel.session.send("acceptor", channel.channel, bytes);
         return;
       }

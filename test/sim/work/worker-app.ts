@@ -26,6 +26,8 @@ export interface WorkerHabits {
   readonly waitMs: number;
   /** Items it works on at once. */
   readonly parallel: number;
+  /** The longest time of a quick item. @default 40 */
+  readonly maxQuickMs?: number;
 }
 
 /** Counts items that applications work on, for the checkers. */
@@ -158,7 +160,7 @@ export class WorkerApp {
     const behaviour = behaviourOf(item.request);
     // A result names its item, so that a checker can tell where it belongs.
     const result = Buffer.from(item.ticket, "latin1");
-    const quickMs = this.#random.integer(1, 40);
+    const quickMs = this.#random.integer(1, this.#habits.maxQuickMs ?? 40);
     switch (behaviour) {
       case "quick":
         this.#after(quickMs, item, { kind: "complete", result });

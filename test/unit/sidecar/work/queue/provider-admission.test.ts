@@ -190,7 +190,7 @@ describe("protocol enforcement", () => {
     [
       "more held leases than a Hello may name",
       (channel: RigProvider) =>
-        channel.hello({ held: Array.from({ length: 1_001 }, () => rigLease(1, 1)) }),
+        channel.hello({ held: Array.from({ length: 2_501 }, () => rigLease(1, 1)) }),
     ],
     [
       "a second Hello",

@@ -1,0 +1,16 @@
+/** The limits on credit and leases on which a queue and its providers must agree. */
+
+/**
+ * The most credit of one channel. A queue ignores more, so a provider must not give more: it would
+ * wait for ever for the rest to be used, or for its withdrawal to be confirmed.
+ */
+export const maxChannelCredit = 1_000;
+
+/** A provider gives no credit while this many settlements are unconfirmed. */
+export const maxUnconfirmed = 1_000;
+
+/**
+ * The most leases in one Hello. A lease that it leaves out lapses, so this covers `maxUnconfirmed`,
+ * the largest concurrency and the items that are leased ahead.
+ */
+export const maxHeldLeases = 2_500;
