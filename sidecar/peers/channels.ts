@@ -11,6 +11,9 @@ import { TransportError } from "./transport/index.ts";
 /** Identifies a channel within this node. It is never reused, and is not the number on the wire. */
 export type ChannelId = number;
 
+/** The bytes of a message, or the function that encodes it. See `Channels.send`. */
+export type ChannelMessage = Uint8Array | (() => Uint8Array);
+
 /** Receives the events of one end of a channel. */
 export interface ChannelHandler {
   /** @param message A complete message, as a view that is valid only during the call. */
@@ -165,15 +168,20 @@ export class Channels {
     const route = this.#channels.get(channel)?.route;
     if (route?.kind === "remote" && payloadBytes > smallBytes) {
       route.entry.stream.send(route.wireChannel, encode);
-    } else if (route !== undefined) this.send(channel, encode());
+    } else if (route !== undefined) this.send(channel, encode);
   }
 
-  /** Sends a message. It is dropped if the channel is gone, which its handler already knows. */
-  send(channel: ChannelId, message: Uint8Array): void {
+  /**
+   * Sends a message. It is dropped if the channel is gone, which its handler already knows. If it
+   * cannot be encoded, both ends lose the channel, because no protocol survives a gap in one.
+   */
+  send(channel: ChannelId, outgoing: ChannelMessage): void {
     const route = this.#channels.get(channel)?.route;
     if (route === undefined) {
       return;
     }
+    const message = typeof outgoing === "function" ? this.#encode(channel, outgoing) : outgoing;
+    if (message === undefined) return;
     if (route.kind === "remote") {
       route.entry.stream.send(route.wireChannel, message);
       return;
@@ -185,6 +193,21 @@ export class Channels {
         this.#channels.get(other)?.handler.onMessage(other, message),
       );
     });
+  }
+
+  #encode(channel: ChannelId, encode: () => Uint8Array): Uint8Array | undefined {
+    try {
+      return encode();
+    } catch (error) {
+      this.#components.logger.error(
+        { err: error, link: channel },
+        "a message could not be encoded",
+      );
+      const handler = this.#channels.get(channel)?.handler;
+      this.close(channel);
+      handler?.onLost(channel, false);
+      return undefined;
+    }
   }
 
   /**

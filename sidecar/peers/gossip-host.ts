@@ -153,7 +153,7 @@ export class GossipHost {
         const channel = this.#outgoing.get(effect.to);
         const message = create(GossipSchema, { rumors: [...effect.rumors] });
         if (channel !== undefined) {
-          neighbourhood.channels.send(channel, toBinary(GossipSchema, message));
+          neighbourhood.channels.send(channel, () => toBinary(GossipSchema, message));
         }
         break;
       }

@@ -3,7 +3,13 @@
  * first message of a channel is the name of the instance. A space and an argument may follow it.
  */
 import type { Logger, Timers } from "../../runtime/index.ts";
-import type { ChannelId, ChannelHandler, ChannelPeer, Channels } from "./channels.ts";
+import type {
+  ChannelId,
+  ChannelMessage,
+  ChannelHandler,
+  ChannelPeer,
+  Channels,
+} from "./channels.ts";
 
 const maxFirstMessageBytes = 1_024;
 /** The delay before reopening a channel that was lost or could not be opened. */
@@ -151,7 +157,7 @@ export class ReconnectingChannel {
   }
 
   /** Takes ownership of `message`. @returns false if the channel is not open. */
-  send(message: Uint8Array): boolean {
+  send(message: ChannelMessage): boolean {
     if (this.#channel === undefined) return false;
     this.#components.channels.send(this.#channel, message);
     return true;

@@ -107,8 +107,13 @@ class GrpcStream<Command, Event> implements ClientStream<Command> {
 
   /** Ignores backpressure, because the window and the credit limit how much is buffered. */
   #flush(): void {
-    for (let batch = this.#queue.take(); batch !== undefined; batch = this.#queue.take()) {
-      if (this.#stream.writable) writeMessage(this.#stream, this.#method.commands.encode(batch));
+    try {
+      for (let batch = this.#queue.take(); batch !== undefined; batch = this.#queue.take()) {
+        if (this.#stream.writable) writeMessage(this.#stream, this.#method.commands.encode(batch));
+      }
+    } catch (error) {
+      const message = `a message to the sidecar could not be encoded: ${errorMessage(error)}`;
+      this.#end({ kind: "refused", code: "INTERNAL", message });
     }
   }
 

@@ -48,6 +48,11 @@ export function streamRoute<Command, Event>(method: ServedMethod<Command, Event>
   };
 }
 
+const internalError: Refusal = {
+  code: "INTERNAL",
+  detail: "The sidecar had an error. Its log says why.",
+};
+
 class ServerCall<Command, Event> implements ServerStream<Event> {
   readonly #method: ServedMethod<Command, Event>;
   readonly #stream: ServerHttp2Stream;
@@ -59,6 +64,8 @@ class ServerCall<Command, Event> implements ServerStream<Event> {
   readonly #unread: ByteHolder;
   #cancelTimer: (() => void) | undefined;
   #isEnded = false;
+  /** A message could not be encoded, so none may follow it. */
+  #hasGap = false;
 
   constructor(
     method: ServedMethod<Command, Event>,
@@ -97,18 +104,20 @@ class ServerCall<Command, Event> implements ServerStream<Event> {
     if (!this.#isEnded) this.#queue.push(event, payloadBytes);
   }
 
-  end(refusal?: Refusal): void {
+  /** @param unsent Events that have left the queue, but were not written. */
+  end(refusal?: Refusal, unsent: readonly Event[] = []): void {
     if (this.#isEnded) return;
     const stream = this.#stream;
-    const last: Event[] = [];
+    const last = [...unsent];
     if (!stream.closed && !stream.destroyed) {
       // To the handler these are unsent, because the program can no longer respond to them. Some
       // clients also half-close just before they reset a stream.
       for (let events = this.#queue.take(); events !== undefined; events = this.#queue.take()) {
-        writeMessage(stream, this.#method.events.encode(events));
+        this.#write(events);
         last.push(...events);
       }
-      stream.once("wantTrailers", () => stream.sendTrailers(encodeTrailers(refusal)));
+      const status = this.#hasGap ? internalError : refusal;
+      stream.once("wantTrailers", () => stream.sendTrailers(encodeTrailers(status)));
       stream.end().resume();
     }
     this.#close(last);
@@ -169,14 +178,25 @@ class ServerCall<Command, Event> implements ServerStream<Event> {
     while (!this.#isEnded && !stream.writableNeedDrain && !stream.closed && !stream.destroyed) {
       const events = this.#queue.take();
       if (events === undefined) break;
-      writeMessage(stream, this.#method.events.encode(events));
-      this.#handler.onSent(events);
+      this.#write(events);
+      if (this.#hasGap) this.end(internalError, events);
+      else this.#handler.onSent(events);
     }
     const unreadBytes = this.#queue.sizeBytes + stream.writableLength;
     const countedBytes = unreadBytes > apiLimits.uncountedBytes ? unreadBytes : 0;
     if (countedBytes === 0 && this.#unread.heldBytes === 0) return;
     this.#unread.resize(Math.min(countedBytes, this.#components.budget.limitBytes / 4));
     this.#watchForStall();
+  }
+
+  #write(events: Event[]): void {
+    if (this.#hasGap) return;
+    try {
+      writeMessage(this.#stream, this.#method.events.encode(events));
+    } catch (error) {
+      this.#components.logger.error({ err: error, route: this.#method.path }, "a stream failed");
+      this.#hasGap = true;
+    }
   }
 
   #watchForStall(): void {
@@ -207,7 +227,7 @@ class ServerCall<Command, Event> implements ServerStream<Event> {
       task();
     } catch (error) {
       this.#components.logger.error({ err: error, route: this.#method.path }, "a stream failed");
-      this.end({ code: "INTERNAL", detail: "The sidecar had an error. Its log says why." });
+      this.end(internalError);
     }
   }
 }

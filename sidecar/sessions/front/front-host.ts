@@ -96,9 +96,9 @@ export class FrontHost {
   readonly #outbox = new Outbox<Opening, FrontMessage>({
     estimateSize,
     encode: encodeFrontMessages,
-    send: (opening, bytes) => {
+    send: (opening, encode) => {
       const pod = this.#pods.get(opening.pod);
-      if (pod?.opening === opening) pod.channel.send(bytes);
+      if (pod?.opening === opening) pod.channel.send(encode);
     },
   });
   readonly #callers = new Map<number, Caller>();

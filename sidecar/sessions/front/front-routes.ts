@@ -13,7 +13,7 @@
 import { hash } from "node:crypto";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Timers } from "../../../runtime/index.ts";
-import type { ChannelHandler, ChannelId, Channels } from "../../peers/channels.ts";
+import type { ChannelHandler, ChannelId, ChannelMessage, Channels } from "../../peers/channels.ts";
 import { MemberChannels, type MemberNodes } from "../membership/member-channels.ts";
 import { encodeReliefMessages, relayService } from "../wire/channel-codec.ts";
 
@@ -99,7 +99,7 @@ export class FrontRoutes {
     return channel;
   }
 
-  send(channel: ChannelId, message: Uint8Array): void {
+  send(channel: ChannelId, message: ChannelMessage): void {
     this.#direct.send(channel, message);
   }
 

@@ -1,5 +1,5 @@
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import type { ChannelId, ChannelHandler, Channels } from "../../peers/channels.ts";
+import type { ChannelId, ChannelMessage, ChannelHandler, Channels } from "../../peers/channels.ts";
 import type { ReconnectingChannelComponents } from "../../peers/named-channels.ts";
 
 /** The node on which each member runs now, by the member's name. */
@@ -52,7 +52,7 @@ export class MemberChannels
     return channel;
   }
 
-  send(channel: ChannelId, message: Uint8Array): void {
+  send(channel: ChannelId, message: ChannelMessage): void {
     this.#channels.send(channel, message);
   }
 

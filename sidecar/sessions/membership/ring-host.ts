@@ -390,7 +390,7 @@ export class RingHost {
       policy: this.#policy,
       hasLostStore: this.#hasLostStore,
     });
-    this.#components.neighbourhood.channels.send(channel, toBinary(RingStateSchema, state));
+    this.#components.neighbourhood.channels.send(channel, () => toBinary(RingStateSchema, state));
   }
 }
 

@@ -59,7 +59,7 @@ export class PeerChannels {
   readonly #outbox = new Outbox<PeerChannel, WireMessage>({
     estimateSize: estimatePeerBytes,
     encode: (messages) => encodePeerMessages(messages, this.#client.layout()),
-    send: (channel, bytes) => void channel.send(bytes),
+    send: (channel, encode) => void channel.send(encode),
   });
 
   /** @param components Its channels must be addressed by member names. */
@@ -85,7 +85,7 @@ export class PeerChannels {
       if (this.#peers.has(member)) continue;
       const election = this.#open(
         member,
-        () => void election.send(encodePeerMessages([this.#ping()])),
+        () => void election.send(() => encodePeerMessages([this.#ping()])),
       );
       this.#peers.set(member, { election, records: this.#open(member, () => undefined) });
     }
@@ -95,8 +95,8 @@ export class PeerChannels {
   accept(id: ChannelId, member: NodeId): ChannelHandler {
     const { channels } = this.#components;
     const channel: PeerChannel = {
-      send: (bytes) => {
-        channels.send(id, bytes);
+      send: (message) => {
+        channels.send(id, message);
         return true;
       },
       refuse: (reason) => channels.refuse(id, reason),
@@ -156,7 +156,7 @@ export class PeerChannels {
       if (message.type === "pong") this.#client.onPong(from, message);
       else if (message.type !== "ping") this.#client.onMessage(from, message, channel);
       else
-        channel.send(
+        channel.send(() =>
           encodePeerMessages([{ ...message, type: "pong", ...this.#client.ownState() }]),
         );
     }

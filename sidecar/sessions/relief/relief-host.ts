@@ -173,7 +173,7 @@ export class ReliefHost {
     this.#toFronts = new Outbox({
       estimateSize: estimateReliefBytes,
       encode: encodeReliefMessages,
-      send: (channel, bytes) => channels.send(channel, bytes),
+      send: (channel, encode) => channels.send(channel, encode),
     });
     this.#pump = this.#newPump();
     this.#scanner = this.#newScanner();

@@ -8,7 +8,7 @@ export interface OutboxOptions<Target, Message> {
   /** An estimate of the encoded size. */
   readonly estimateSize: (message: Message) => number;
   readonly encode: (messages: readonly Message[]) => Uint8Array;
-  readonly send: (target: Target, bytes: Uint8Array) => void;
+  readonly send: (target: Target, encode: () => Uint8Array) => void;
 }
 
 /** Messages that have not been sent yet, in order for each target. */
@@ -37,7 +37,8 @@ export class Outbox<Target, Message> {
         end += 1;
         sizeBytes += estimateSize(message);
         if (sizeBytes < batchBytes && end < messages.length) continue;
-        send(target, encode(messages.slice(first, end)));
+        const batch = messages.slice(first, end);
+        send(target, () => encode(batch));
         [first, sizeBytes] = [end, 0];
       }
     }

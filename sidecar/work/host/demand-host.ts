@@ -656,7 +656,7 @@ export class DemandHost implements ChannelHandler {
     const { channels, logger, clock } = this.#components;
     switch (effect.type) {
       case "send":
-        return void channels.send(effect.channelId, encodeToProvider(effect.message));
+        return void channels.send(effect.channelId, () => encodeToProvider(effect.message));
       case "closeChannel":
         logger.debug({ demand: this.name, reason: effect.reason }, "channel closed");
         this.backpressure.channelClosed(effect.channelId);

@@ -74,11 +74,11 @@ export class PodChannels {
     const kind = message.kind.case;
     if (kind === "confirmed" || kind === "results" || kind === "alive") {
       const id = this.#accepted.get(to)?.id;
-      if (id !== undefined) this.#components.channels.send(id, encodePodMessage(message));
+      if (id !== undefined) this.#components.channels.send(id, () => encodePodMessage(message));
       return;
     }
     const channel = this.#channelTo(to);
-    if (channel.isOpen) channel.send(encodePodMessage(message));
+    if (channel.isOpen) channel.send(() => encodePodMessage(message));
   }
 
   /** Serves the channel of a pod of the Demand. It replaces an earlier one of that pod. */

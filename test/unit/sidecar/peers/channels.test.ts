@@ -252,6 +252,24 @@ describe("Channels", () => {
     expect(far.events).toEqual(["lost"]);
   });
 
+  it.each(["own", "peer"])("closes a channel to %s whose message cannot be encoded", async (to) => {
+    const { links: channels, accepted } = linksOf();
+    const peer = new FakeSession("peer");
+    channels.attach(peer.connection);
+    const owner = new Owner();
+    const link = channels.open(to, "work", owner) ?? 0;
+    channels.send(link, () => Buffer.from("before"));
+    channels.sendLazily(link, 0, () => {
+      throw new RangeError("4294967296 is not a uint32");
+    });
+    channels.send(link, () => Buffer.from("after"));
+    await Promise.resolve();
+    expect(owner.events).toEqual(["lost"]);
+    const arrived = accepted[0]?.events ?? peer.sent.map(([, text]) => text);
+    expect(arrived).toEqual(["before", to === "own" ? "lost" : "closed"]);
+    expect(peer.closedWith).toEqual([]);
+  });
+
   it("tolerates a connection that closed in the tick in which it opened", () => {
     const { links: channels } = linksOf();
     const { connection } = new FakeSession("peer");

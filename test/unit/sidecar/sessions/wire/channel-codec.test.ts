@@ -245,7 +245,7 @@ it("no batch of an outbox has more values than its receiver accepts", () => {
   const outbox = new Outbox<string, ReliefMessage>({
     estimateSize: estimateReliefBytes,
     encode: encodeReliefMessages,
-    send: (_front, bytes) => void (received += decodeReliefMessages(bytes)?.length ?? 0),
+    send: (_front, encode) => void (received += decodeReliefMessages(encode())?.length ?? 0),
   });
   const result = { type: "ended", wasAlive: true } as const;
   for (let id = 0; id < 150_000; id++) outbox.add("front", { type: "response", id, result });
