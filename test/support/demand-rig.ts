@@ -330,7 +330,10 @@ export class RigProvider {
   /** Sends the next Save. @returns undefined if no Saved has followed. */
   save(data: string | Uint8Array, lease = this.lease(), number = ++this.#saves): Saved | undefined {
     const checkpoint = typeof data === "string" ? new TextEncoder().encode(data) : data;
-    const effects = this.send({ case: "save", value: { lease, number, checkpoint } });
+    const effects = this.send({
+      case: "save",
+      value: { lease, number: BigInt(number), checkpoint },
+    });
     return sentTo(effects, this.channel).find((it) => it.case === "saved")?.value;
   }
 

@@ -247,17 +247,17 @@ export function readRelease(from: WireReader, end: number): pb.Release {
 export function writeSave(to: WireWriter, it: Init<pb.Save>): number {
   const end = to.size;
   if (it.checkpoint?.length) to.bytes(26, it.checkpoint);
-  if (it.number !== undefined && it.number !== 0) to.uint32(16, it.number);
+  if (it.number !== undefined && it.number !== 0n) to.uint64(16, it.number);
   if (it.lease !== undefined) to.uint32(10, writeLease(to, it.lease));
   return to.size - end;
 }
 
 export function readSave(from: WireReader, end: number): pb.Save {
   from.count(3);
-  const it: pb.Save = { $typeName: "spillway.work.v1.Save", lease: undefined, number: 0, checkpoint: noBytes };
+  const it: pb.Save = { $typeName: "spillway.work.v1.Save", lease: undefined, number: 0n, checkpoint: noBytes };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.lease = readLease(from, from.end()); break;
-    case 16: it.number = from.uint32(); break;
+    case 16: it.number = from.uint64(); break;
     case 26: it.checkpoint = from.bytes(); break;
     default: from.skip(tag);
   }
@@ -268,17 +268,17 @@ export function writeSaved(to: WireWriter, it: Init<pb.Saved>): number {
   const end = to.size;
   if (it.detail !== undefined && it.detail !== "") to.string(34, it.detail);
   if (it.refusalCode !== undefined) to.string(26, it.refusalCode);
-  if (it.number !== undefined && it.number !== 0) to.uint32(16, it.number);
+  if (it.number !== undefined && it.number !== 0n) to.uint64(16, it.number);
   if (it.lease !== undefined) to.uint32(10, writeLease(to, it.lease));
   return to.size - end;
 }
 
 export function readSaved(from: WireReader, end: number): pb.Saved {
   from.count(4);
-  const it: pb.Saved = { $typeName: "spillway.work.v1.Saved", lease: undefined, number: 0, refusalCode: undefined, detail: "" };
+  const it: pb.Saved = { $typeName: "spillway.work.v1.Saved", lease: undefined, number: 0n, refusalCode: undefined, detail: "" };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.lease = readLease(from, from.end()); break;
-    case 16: it.number = from.uint32(); break;
+    case 16: it.number = from.uint64(); break;
     case 26: it.refusalCode = from.string(); break;
     case 34: it.detail = from.string(); break;
     default: from.skip(tag);

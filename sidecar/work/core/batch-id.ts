@@ -3,6 +3,8 @@
 export const batchLimits = {
   levels: 4,
   pageItems: 1_000,
+  /** The most items, and the most pages, of one batch. Their counts have 32 bits. */
+  size: 4_000_000_000,
   cursorLength: 4_096,
   idLength: 512,
 } as const;

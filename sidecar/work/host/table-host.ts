@@ -39,6 +39,7 @@ import type { HostComponents } from "./host-components.ts";
 import { primaryAway } from "./queue-away.ts";
 import type { QueueParts } from "./queue-factory.ts";
 import type { PreparedDemand } from "./work-options.ts";
+import { itemStates } from "../core/item.ts";
 
 /** The parts that the `DemandHost` supplies. */
 export interface TableHostParts {
@@ -334,7 +335,17 @@ function countsOf(own: ItemCounts, rows: RowCounts): ItemCounts {
   const { ready = 0, blocked = 0, delayed = 0 } = rows;
   const { done = 0, dead = 0, cancelled = 0, expired = 0 } = rows;
   const open = { ready: Math.max(ready + blocked, own.ready), leased: own.leased };
-  return { ...open, delayed: Math.max(delayed, own.delayed), done, dead, cancelled, expired };
+  const counts = {
+    ...open,
+    delayed: Math.max(delayed, own.delayed),
+    done,
+    dead,
+    cancelled,
+    expired,
+  };
+  // A table has no limit, but a report has 32 bits for each count.
+  for (const state of itemStates) counts[state] = Math.min(counts[state], 2 ** 32 - 1);
+  return counts;
 }
 
 /** The kinds of the engine keep their names, because only it counts their attempts. */

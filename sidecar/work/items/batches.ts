@@ -28,6 +28,7 @@ import type { DemandReport } from "../../reports/demand-report.ts";
 import type { FinalState, Item } from "../core/item.ts";
 import { recordBytes } from "../core/memory-charge.ts";
 import type { Recorded, RestoredRecord, StateRecords } from "./state-records.ts";
+import { batchLimits } from "../core/batch-id.ts";
 
 /** A record without open items ends this long after its last move. */
 export const batchRetentionMs = { unsaved: 7 * 86_400_000, saved: 3_600_000 } as const;
@@ -36,7 +37,6 @@ export const batchRetentionMs = { unsaved: 7 * 86_400_000, saved: 3_600_000 } as
 export const stalledLimits = { idleMs: 600_000, retryMs: 120_000, reported: 10 } as const;
 
 const counters = ["pages", "added", "done", "dead", "cancelled", "expired"] as const;
-const maxRestoredCount = 2 ** 31;
 const maxRestoredAgeMs = 1e12;
 
 /** The response for a batch without a record. */
@@ -191,7 +191,7 @@ export class Batches {
     this.#textLength += (cursor?.length ?? 0) - (state.cursor?.length ?? 0);
     Object.assign(state, record.batchState, { cursor, open: state.open });
     // A count or an age that grew out of its range would make every backup refuse the record.
-    for (const name of counters) state[name] = Math.min(state[name], maxRestoredCount);
+    for (const name of counters) state[name] = Math.min(state[name], batchLimits.size);
     const ageMs = Math.min(Math.max(0, record.createdMsAgo), maxRestoredAgeMs);
     this.#records.remove(batch.sequence);
     batch.sequence = sequence;

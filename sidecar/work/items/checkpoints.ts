@@ -16,6 +16,7 @@
  * the item back.
  */
 import { type Checkpoint, checkpointBytes, type Item } from "../core/item.ts";
+import { wrapNumber } from "../core/item-counters.ts";
 
 /** Up to this total, no checkpoint lacks memory. So one full queue does not stop the others. */
 const exemptBytes = 1_048_576;
@@ -92,7 +93,7 @@ export class Checkpoints {
 
 /** The checkpoint with which a dead item begins its next run. */
 export function checkpointOfNextRun({ checkpoint }: Item, restarts: boolean): Item["checkpoint"] {
-  if (restarts) return { ...none, generation: (checkpoint?.generation ?? 0) + 1 };
+  if (restarts) return { ...none, generation: wrapNumber((checkpoint?.generation ?? 0) + 1) };
   return checkpoint && { ...checkpoint, earlierFailures: 0, hashBefore: undefined };
 }
 

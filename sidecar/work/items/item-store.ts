@@ -36,6 +36,7 @@ import { Retries } from "./retries.ts";
 import type { ItemTimes } from "../core/snapshot.ts";
 import { StateRecords } from "./state-records.ts";
 import type { Tickets } from "../core/ticket.ts";
+import { clampCount } from "../core/item-counters.ts";
 
 /** The states in which an item has an outcome. */
 export type EndState = FinalState | "dead";
@@ -324,7 +325,7 @@ export class ItemStore {
     lease.previous = item.lease;
     if (lease.previous !== undefined) lease.previous.previous = undefined;
     item.lease = lease;
-    item.acquired += 1;
+    item.acquired = clampCount(item.acquired + 1);
     lease.provider.leased.set(item.sequence, item);
     lease.provider.unstartedBytes += item.request.length;
     this.reschedule(item);
@@ -450,7 +451,7 @@ export class ItemStore {
     this.ready.uniqueKeys.removeDead(item);
     item.outcome = undefined;
     item.attempts = this.#truncate(item.attempts);
-    item.run += 1;
+    item.run = clampCount(item.run + 1);
     item.checkpoint = checkpointOfNextRun(item, restarts);
     this.batches.countEnded(item.batch, "dead", -1, nowMs);
     resetAttempts(item);

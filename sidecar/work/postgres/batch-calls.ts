@@ -5,7 +5,7 @@ import { parseBatchId } from "../core/batch-id.ts";
 import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
 import { parseTicket } from "../core/ticket.ts";
 import { unknownBatch } from "../items/batches.ts";
-import { ancestorKeyRefusal } from "../queue/batch-calls.ts";
+import { ancestorKeyRefusal, batchTooLarge } from "../queue/batch-calls.ts";
 import { optionsOfAdd, pageBytes } from "../queue/item-validation.ts";
 import { rowIdOf } from "../window/index.ts";
 import { describeAdds } from "./adds.ts";
@@ -18,7 +18,11 @@ const pendingLimits = { calls: 1_000, bytes: 64 * 1_048_576 } as const;
 const timeoutMs = 10_000;
 
 /** The cursor is in base64, because text cannot have a NUL. */
-type Called = Partial<Batch> & { readonly ancestorKey?: string; readonly inserted?: number };
+type Called = Partial<Batch> & {
+  readonly ancestorKey?: string;
+  readonly isTooLarge?: true;
+  readonly inserted?: number;
+};
 
 /** The calls share the connection of the adds. They take it one at a time, so adds pass them. */
 export class BatchCalls {
@@ -60,8 +64,9 @@ export class BatchCalls {
       const values = [(await table.registration()).id, ...this.#argumentsOf(call, contractTag)];
       const text = `select ${callOf("call_batch", values)} as value`;
       const [row] = await table.database.adds.query<{ value: Called }>(text, values);
-      const { ancestorKey, inserted = 0, cursor, ...batch } = row?.value ?? {};
+      const { ancestorKey, isTooLarge, inserted = 0, cursor, ...batch } = row?.value ?? {};
       if (ancestorKey !== undefined) return refused(ancestorKeyRefusal(ancestorKey));
+      if (isTooLarge) return refused(batchTooLarge);
       this.addedItems += inserted;
       const decoded = cursor && Buffer.from(cursor, "base64").toString();
       return { ok: true, value: { ...unknownBatch, ...batch, cursor: decoded } };

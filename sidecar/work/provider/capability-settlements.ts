@@ -130,8 +130,8 @@ function saveRefusal(
 
 /** A later Save replaces one that is not confirmed, whose calls then get its response. */
 function save(state: CapabilityState, lease: HeldLease, checkpoint: Uint8Array, call: number) {
-  const { number: before = 0, calls = [] } = lease.save ?? {};
-  const number = before + 1;
+  const { number: before = 0n, calls = [] } = lease.save ?? {};
+  const number = before + 1n;
   const value = { $typeName: "spillway.work.v1.Save", lease: lease.wire, number } as const;
   const message = toDemand({ case: "save", value: { ...value, checkpoint } });
   lease.save = { number, message, calls: [...calls, call] };

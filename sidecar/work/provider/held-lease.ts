@@ -50,7 +50,7 @@ export interface HeldLease {
   checkpoint?: Uint8Array;
   /** Its latest Save. It has a message and calls until the demand has responded. */
   save?: {
-    readonly number: number;
+    readonly number: bigint;
     readonly message?: ToDemand;
     readonly calls: readonly number[];
   };
@@ -211,10 +211,10 @@ export class LeaseRegistry {
 
 /**
  * A map key for a lease of one demand. Two deliveries of an item only collide if their numbers
- * differ by a multiple of 1,024.
+ * differ by a multiple of 1,024. Only the low bits of the sequence count, so that the key is exact.
  */
 export function leaseKey(lease: Lease): number {
-  return Number(lease.sequence) * 1_024 + (lease.delivery % 1_024);
+  return (Number(lease.sequence) % 2 ** 43) * 1_024 + (lease.delivery % 1_024);
 }
 
 /** The number of deliveries that may still arrive on the channel. */

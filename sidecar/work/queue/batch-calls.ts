@@ -12,7 +12,7 @@
  * reserve of the memory, and up to 1 MiB may overdraw that, because checkpoints can fill it.
  */
 import type { Add, Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import { parseBatchId } from "../core/batch-id.ts";
+import { batchLimits, parseBatchId } from "../core/batch-id.ts";
 import { chargeOf, exemptLimits, type Growth, recordBytes } from "../core/memory-charge.ts";
 import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
 import type { DemandInput } from "./demand-events.ts";
@@ -38,13 +38,15 @@ export function handleBatch(
   const { batches } = state.store;
   const { id, page, isSaved } = input.batch;
   const nowEpochMs = state.components.calendar?.nowEpochMs() ?? 0;
-  const { pages, isSealed } = batches.look(id);
+  const { pages, added, isSealed } = batches.look(id);
   const isNext = page?.number === pages && !isSealed;
   // A repeat gets the record, whatever has become of its items or of the limits.
   const call = isNext ? input.batch : { ...input.batch, page: undefined };
   const invalid = validateBatchCall(call, state.options.queue, nowEpochMs);
   if (invalid !== undefined) return refused(invalid);
   if (isNext) {
+    if (Math.max(added + page.items.length, pages + 1) > batchLimits.size)
+      return refused(batchTooLarge);
     const unrecorded = recordRefusal(state, id);
     const refusal = pageRefusal(state, call) ?? input.refusal ?? unrecorded;
     const isFull = refusal?.code === "QUEUE_FULL" || refusal?.code === "STORAGE_FULL";
@@ -82,6 +84,14 @@ export function fitsShare(state: DemandState, id: string, growth: BatchGrowth): 
     heapBytes <= share * limit.heapBytes && totalBytes <= share * limit.totalBytes;
   return usage.items === 0 || state.memories.every(fits);
 }
+
+export const batchTooLarge: WorkRefusal = {
+  code: "PAYLOAD_TOO_LARGE",
+  detail:
+    `With this page, the batch would have more than ${String(batchLimits.size)} items or pages. ` +
+    "Divide the work into several batches.",
+  bound: batchLimits.size,
+};
 
 /** The refusal of an item that would wait for the ancestor that waits for it. */
 export function ancestorKeyRefusal(orderingKey: string): WorkRefusal {

@@ -198,7 +198,7 @@ function handleSave(state: DemandState, { channel, nowMs }: Arrival, save: Save)
   const isNew = number > (lease.savedNumber ?? 0);
   const refusal = isNew ? checkpointRefusal(state, item, checkpoint.length, nowMs) : undefined;
   if (isNew && refusal === undefined) {
-    lease.savedNumber = number;
+    lease.savedNumber = Number(number);
     if (store.checkpoints.save(item, checkpoint, nowMs)) {
       store.markChanged(item);
       lease.runtimeUntilMs = nowMs + options.lease.maxRuntimeMs;

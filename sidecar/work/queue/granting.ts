@@ -6,6 +6,7 @@ import { attemptsLeft } from "./settlement.ts";
 import { allFailures } from "../items/checkpoints.ts";
 import { checkpointBytes, type Item, laneOf } from "../core/item.ts";
 import { deliver, leaseOf, toProvider } from "../core/messages.ts";
+import { wrapNumber } from "../core/item-counters.ts";
 
 /** The limits of one Deliver message. A single larger request gets a message of its own. */
 const maxBatchItems = 256;
@@ -67,7 +68,7 @@ function grant(state: DemandState, { item, channel, nowMs }: Grant): Delivery {
   const provider = channel.provider;
   if (provider === undefined) throw new Error("a channel with credit must have a provider");
   state.store.recordWait(item, nowMs);
-  item.delivery += 1;
+  item.delivery = wrapNumber(item.delivery + 1);
   const wire = leaseOf(item.sequence, item.delivery);
   state.store.lease(item, {
     wire,

@@ -23,6 +23,7 @@ import {
 } from "../core/item.ts";
 import { endedAttempts, truncateAttempts } from "../items/item-attempts.ts";
 import { ticketOf } from "../items/item-snapshot.ts";
+import { clampCount, wrapNumber } from "../core/item-counters.ts";
 
 const noBytes = new Uint8Array(0);
 
@@ -106,8 +107,7 @@ function finite(ms: number): number | undefined {
  * just under a limit could grow past it here, and every pod that this one replicates to would close
  * its connection.
  */
-const maxRestored = { count: 2 ** 30, ms: 1e12, position: 1e12 } as const;
-const clampCount = (value: number): number => Math.min(value, maxRestored.count);
+const maxRestored = { ms: 1e12, position: 1e15 } as const;
 const clampMs = (value: number): number =>
   Math.max(-maxRestored.ms, Math.min(value, maxRestored.ms));
 
@@ -157,13 +157,13 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
   item.acquired = clampCount(record.acquired);
   item.failed = clampCount(record.failed);
   item.interrupted = clampCount(record.interrupted);
-  item.delivery = clampCount(record.delivery);
+  item.delivery = wrapNumber(record.delivery);
   item.holds = clampCount(record.holds ?? 0);
   item.isRetryDelay = record.isRetryDelay ?? false;
   item.isSuperseded = record.isSuperseded ?? false;
   item.checkpoint = record.checkpoint && {
     data: record.checkpoint.data,
-    generation: clampCount(record.checkpoint.generation),
+    generation: wrapNumber(record.checkpoint.generation),
     earlierFailures: clampCount(record.checkpoint.earlierFailures),
     hashBefore: record.checkpoint.hashBefore,
     savedAtMs: nowMs - clampMs(record.checkpoint.savedMsAgo),

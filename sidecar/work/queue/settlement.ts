@@ -15,6 +15,7 @@ import {
   type SystemCode,
 } from "../core/item.ts";
 import type { EndState, ItemStore } from "../items/item-store.ts";
+import { clampCount } from "../core/item-counters.ts";
 
 /** It stands before each cause in an error's message. Source: app/v1/work.proto. */
 const causeSeparator = "; caused by ";
@@ -106,7 +107,7 @@ export class Settler {
     // A duplicate of the Fail is recognized by the way in which the lease ended.
     lease.end = "fail";
     this.#store.checkpoints.countProgress(item);
-    item.holds += 1;
+    item.holds = clampCount(item.holds + 1);
     item.order = 0;
     item.isRetryDelay = true;
     const { key } = laneOf(item);

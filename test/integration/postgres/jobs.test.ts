@@ -3,6 +3,7 @@
  * Demand of its own. ../clients/contract.test.ts has what all durabilities promise.
  */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { batchLimits } from "../../../sidecar/work/core/batch-id.ts";
 import { eventually } from "../../support/eventually.ts";
 import { GrpcCall, grpcClient, produce, work } from "../../support/grpc-client.ts";
 import type { Json } from "../../support/manifests.ts";
@@ -21,6 +22,7 @@ const demands = {
   ends: {},
   sealed: {},
   nested: {},
+  huge: {},
   idle: { retention: { maxAge: "10s" } },
 };
 type Name = keyof typeof demands;
@@ -122,6 +124,14 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
   afterAll(async () => {
     await nodes.remove();
     await server.remove();
+  });
+
+  test("a batch refuses the page that its counts cannot hold", async () => {
+    const [{ page }, id] = [producer("huge"), "1.parent.0.huge"];
+    await page(id, 0, [{}], "a");
+    await sql("update spillway.batches set added = $1 where id = $2", batchLimits.size - 1, id);
+    expect(await page(id, 1, [{}], "b")).toMatchObject({ added: batchLimits.size });
+    expect(await page(id, 2, [{}])).toMatchObject({ code: "PAYLOAD_TOO_LARGE" });
   });
 
   test("both sorts of add carry a kind and a limit of attempts", async () => {

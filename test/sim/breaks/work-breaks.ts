@@ -13,7 +13,7 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "redriven-in-the-same-run",
     checker: "one-outcome",
     file: "sidecar/work/items/item-store.ts",
-    from: "    item.run += 1;\n",
+    from: "    item.run = clampCount(item.run + 1);\n",
     to: "",
   },
   {

@@ -1,7 +1,7 @@
 /**
  * The send and receive windows of a session or a stream (RFC 9000 §4.1). The package uses BigInts
- * for them, and this class plain numbers. Offsets count from the start and never wrap: 2^53 bytes
- * take 285 years at 1 MB/s.
+ * for them, and this class plain numbers. Offsets count from the start and never wrap. After 2^53
+ * bytes, which take three years at 100 MB/s, the peer refuses the limit, and the nodes reconnect.
  */
 export class FlowWindow {
   /** The receive window: how far the peer may be ahead of what was consumed. */

@@ -39,7 +39,7 @@ begin
 end $$;
 
 -- Adds the page `number` if that is the next one, and returns the batch as it is then. The adds are
--- those of `add_all`. With `ancestorKey` in the result, the page was refused.
+-- those of `add_all`. With `ancestorKey` or `isTooLarge` in the result, the page was refused.
 create function spillway.call_batch(d int, wanted text, saves boolean, parent_row bigint,
   number bigint, next bytea, adds jsonb, requests bytea) returns jsonb language plpgsql as $$
 declare
@@ -50,6 +50,9 @@ begin
   perform spillway.commit_durably();
   select * into known from spillway.batches where demand = d and id = wanted;
   if number = coalesce(known.pages, 0) and known.is_sealed is not true then
+    if greatest(known.added + jsonb_array_length(adds), number + 1) > 4000000000 then
+      return jsonb_build_object('isTooLarge', true);
+    end if;
     shared_key := spillway.ancestor_key(d, parent_row, adds);
     if shared_key is not null then return jsonb_build_object('ancestorKey', shared_key); end if;
     begin

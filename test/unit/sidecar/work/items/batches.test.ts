@@ -142,8 +142,12 @@ describe("the counts", () => {
     for (const { record } of records)
       Object.assign(record.batchState ?? {}, { added: 2 ** 32 - 1, open: 5 });
     restoreAtOnce(to, records, from.queue.numbers);
-    expect(addPage(to, id, 1, { number: 1 })).toMatchObject({ added: 2 ** 31 + 1, open: 1 });
-    expect(to.queue.sequences()).toHaveLength(2);
+    expect(look(to)).toMatchObject({ added: 4e9, open: 0 });
+    expect(addPage(to, id, 1, { number: 1 })).toMatchObject({
+      code: "PAYLOAD_TOO_LARGE",
+      bound: 4e9,
+    });
+    expect(to.queue.sequences()).toHaveLength(1);
   });
 });
 

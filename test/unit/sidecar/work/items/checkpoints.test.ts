@@ -79,7 +79,7 @@ describe("a checkpoint", () => {
     const { worker } = queue;
     worker.save("first", worker.lease(), 1);
     worker.save("second", worker.lease(), 2);
-    expect(worker.save("first", worker.lease(), 1)).toMatchObject({ number: 1 });
+    expect(worker.save("first", worker.lease(), 1)).toMatchObject({ number: 1n });
     expect(savedOf(queue)).toBe("second");
   });
 

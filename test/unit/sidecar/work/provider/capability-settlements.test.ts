@@ -319,14 +319,14 @@ describe("a checkpoint", () => {
   const confirm = (demand: RigDemand, number: number, refusalCode?: string, delivery = 1) =>
     demand.send({
       case: "saved",
-      value: { lease: { sequence: 1n, delivery }, number, refusalCode },
+      value: { lease: { sequence: 1n, delivery }, number: BigInt(number), refusalCode },
     });
 
   test("returns only when the demand has confirmed that very save, and the lease goes on", () => {
     const { rig, demand, lease } = working();
     for (const number of [1, 2]) {
       const call = rig.leaseAction(lease, save);
-      expect(demand.received("save").at(-1)).toMatchObject({ number });
+      expect(demand.received("save").at(-1)).toMatchObject({ number: BigInt(number) });
       confirm(demand, number - 1);
       confirm(demand, number, undefined, 2);
       expect(rig.reply(call)).toBeUndefined();
@@ -348,7 +348,7 @@ describe("a checkpoint", () => {
       const next = rig.lastChannel("web-0");
       next.admit([firstDelivery(1)]);
       expect(next.channel).not.toBe(demand.channel);
-      expect(next.received("save")).toMatchObject(isConfirmed ? [] : [{ number: 1 }]);
+      expect(next.received("save")).toMatchObject(isConfirmed ? [] : [{ number: 1n }]);
     },
   );
 

@@ -66,7 +66,7 @@ function useQueue(rig: PodsRig): void {
         kind.case === "deliver" ? kind.value.items.map(({ lease }) => lease) : [],
       );
     const checkpoint = Uint8Array.of(1);
-    if (failed) say({ case: "save", value: { lease: failed, number: 1, checkpoint } });
+    if (failed) say({ case: "save", value: { lease: failed, number: 1n, checkpoint } });
     if (done) say({ case: "complete", value: { lease: done } });
     if (failed) say({ case: "fail", value: { lease: failed, error } });
     if (dead) say({ case: "reject", value: { lease: dead, error } });

@@ -29,10 +29,16 @@ describe("work messages", () => {
     expect(decoded).toEqual({ ok: true, value: create(ToDemandSchema, { kind }) });
   });
 
-  test("carries the credit of a channel that has run at full rate for ten years", () => {
+  test("carries the counters of a channel that has run at full rate for ten years", () => {
     const count = 10 * 365 * 86_400 * 100_000;
     const given = credit(count, count);
     expect(decodeToDemand(encodeToDemand(given))).toEqual({ ok: true, value: given });
+    const saving = create(ToDemandSchema, {
+      kind: { case: "save", value: { number: BigInt(count) } },
+    });
+    expect(decodeToDemand(encodeToDemand(saving))).toMatchObject({
+      value: { kind: { value: { number: BigInt(count) } } },
+    });
     const value = { revision: BigInt(count), delivered: BigInt(count) };
     const taken = create(ToProviderSchema, { kind: { case: "creditTaken", value } });
     expect(decodeToProvider(encodeToProvider(taken))).toEqual({ ok: true, value: taken });
