@@ -41,6 +41,8 @@ export const problemCodes = [
   "KIND_UNKNOWN",
   /** For ten minutes, no page was added to an unfinished batch, and none of its items has ended. */
   "BATCH_STALLED",
+  /** For a minute, items could have run, but a worker with free slots has got none of them. */
+  "DELIVERY_STALLED",
   /** The application of a Capability gets no items. The sentence says why. */
   "NOT_DELIVERING",
   /** An application took longer than its leases, so its results came too late. */

@@ -25,6 +25,7 @@ const link = z.object({
   demand: z.string(),
   node: z.string().default(""),
   state: z.string().default(""),
+  lastItemSeconds: z.number().optional(),
   reason: z.string().optional(),
 });
 
@@ -35,6 +36,7 @@ const capability = z.object({
   response: z.string(),
   running: count,
   slots: count,
+  freeSeconds: z.number().optional(),
   demands: z.array(link).default([]),
   notDelivering: z.string().optional(),
   lostLeases: z.string().optional(),

@@ -9,7 +9,12 @@ import {
   type ReplicationStatus,
   withQueue,
 } from "./replication-status.ts";
-import type { GoodReport, ReportedProgress, SidecarReport } from "./sidecar-report.ts";
+import type {
+  GoodReport,
+  ReportedCapability,
+  ReportedProgress,
+  SidecarReport,
+} from "./sidecar-report.ts";
 import { sumTier, type TierStatus } from "./tier-status.ts";
 
 /** A provider, summed over all queues of a demand. */
@@ -119,6 +124,7 @@ export function workStatus(
           ...(isShown === true ? replicationProblems(name, replication) : []),
           ...(isShown === true ? databaseProblems(name, databasesOf(name, observed)) : []),
           ...demandProblems(demand, queues, isExplained),
+          ...stallProblems(name, queues.filter(isActive), observed, target),
           ...pauseProblems(name, queues.filter(isActive), target),
           ...kindProblems(name, queues.filter(isActive), target),
           ...batchProblems(name, queues.filter(isActive), target),
@@ -377,6 +383,48 @@ function isSameRoute(left: Route, right: Route): boolean {
 
 /** Names and tickets come from sidecars. Only safe ones go into a command that users paste. */
 const shellSafe = /^\w[-\w.]{0,255}$/;
+
+/** Items and a free worker may wait for each other this long, as during a failover. */
+const stallSeconds = 60;
+
+/** Compares what each side has measured on its own, so it needs to know no cause. */
+function stallProblems(
+  name: string,
+  queues: readonly DemandReport[],
+  observed: readonly ObservedSidecar[],
+  target: string,
+): Problem[] {
+  const [first, ...others] = queues
+    .filter(({ runnableSeconds = 0 }) => runnableSeconds >= stallSeconds)
+    .flatMap((queue) => starvedWorkers(queue, observed));
+  if (first === undefined) return [];
+  const more = new Set(others.map((it) => it.worker).filter((it) => it !== first.worker)).size;
+  const text =
+    `Items of the Demand ${name} could run, but ${first.worker} has had free slots for a minute ` +
+    `and has got none of them${first.reason === undefined ? "" : `: ${first.reason}`}` +
+    (more > 0 ? `. Other such workers: ${more}` : "");
+  const commands =
+    `. spillway items ${target} ${name} --state ready lists the items, and spillway explain says ` +
+    "why one waits. If that shows no cause, restart the worker with its sidecar";
+  return [problem("DELIVERY_STALLED", shellSafe.test(name) ? text + commands : text)];
+}
+
+/** The free workers that may serve a queue, but have long got no item from it. */
+function starvedWorkers(queue: DemandReport, observed: readonly ObservedSidecar[]) {
+  const owner = observed.find(({ report }) => report.ok && report.demands.includes(queue));
+  const isFree = (it: ReportedCapability): boolean =>
+    isSameRoute(it, queue) && (it.freeSeconds ?? 0) >= stallSeconds;
+  const isFull = queue.providers.length >= queue.maxProviders;
+  return observed.flatMap(({ name: worker, nodeId, report }) => {
+    if (!report.ok || (isFull && !queue.providers.some(({ id }) => id === nodeId))) return [];
+    return report.capabilities.filter(isFree).flatMap(({ demands }) => {
+      const channel = demands.find((it) => it.demand === queue.name && it.node === owner?.nodeId);
+      const { state, reason, lastItemSeconds = Infinity } = channel ?? {};
+      const isRefused = state === "incompatible" || state === "full";
+      return isRefused || lastItemSeconds < stallSeconds ? [] : { worker, reason };
+    });
+  });
+}
 
 /** With `Memory` and `Disk`, a call may have paused only some of the queues. */
 function pauseProblems(name: string, queues: readonly DemandReport[], target: string): Problem[] {

@@ -16,6 +16,8 @@ const nextSteps: Readonly<Record<string, string>> = {
   DEMAND_PAUSED: "Its page shows how to resume it.",
   KIND_UNKNOWN: "Start a worker that has the code, or open the kind's items and cancel them.",
   BATCH_STALLED: "The Demand's page links to the batch and its parent.",
+  DELIVERY_STALLED:
+    "A ready item's page says why it waits. If it shows no cause, restart the worker.",
   INCOMPATIBLE: "Give both the same contract, or two versions in which no field has two types.",
   PEER_NOT_CONNECTED: "Check that no NetworkPolicy or firewall is between the two.",
 };
@@ -27,6 +29,7 @@ const forTerminal = [
   "DEMAND_PAUSED",
   "KIND_UNKNOWN",
   "BATCH_STALLED",
+  "DELIVERY_STALLED",
 ];
 
 /** The first sentence of a problem, and what to do about it. */

@@ -104,6 +104,8 @@ export interface CapabilityChannelSnapshot {
   readonly state: CapabilityChannelState;
   readonly score?: number;
   readonly rttMs?: number;
+  /** The time since the application last got an item of this queue. */
+  readonly lastItemSeconds?: number;
   /** The number of leases held from this demand. */
   readonly leased: number;
   /** The number of deliveries that may still arrive. */
@@ -118,6 +120,8 @@ export interface CapabilitySnapshot {
   readonly running: number;
   /** The total number of slots. */
   readonly slots: number;
+  /** For how long the application has asked for more items than it has got. */
+  readonly freeSeconds?: number;
   readonly demands: readonly CapabilityChannelSnapshot[];
   /** The primary of a replicated queue does not respond. Only the operator can name the next. */
   readonly waitsForPrimary?: true;

@@ -169,7 +169,7 @@ export class Capabilities implements ProviderService {
 
 function viewOf(host: CapabilityHost): CapabilityView {
   const { request, response } = host.contract.work;
-  const { name, running, slots, demands, ...more } = host.snapshot();
+  const { name, running, slots, freeSeconds, demands, ...more } = host.snapshot();
   const { notDelivering, lostLeases, refusedResults } = more;
   return {
     name,
@@ -177,14 +177,18 @@ function viewOf(host: CapabilityHost): CapabilityView {
     response,
     running,
     slots,
-    demands: demands.map(({ nodeId: node, demand, state, score, rttMs, reason }) => ({
-      demand,
-      node,
-      state,
-      score,
-      rttMs,
-      reason,
-    })),
+    freeSeconds,
+    demands: demands.map(
+      ({ nodeId: node, demand, state, score, rttMs, lastItemSeconds, reason }) => ({
+        demand,
+        node,
+        state,
+        score,
+        rttMs,
+        lastItemSeconds,
+        reason,
+      }),
+    ),
     notDelivering,
     lostLeases,
     refusedResults,

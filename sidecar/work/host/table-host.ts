@@ -52,7 +52,13 @@ export interface TableHostParts {
 /** It gets the sequences of some rows, in their order. A row that does not exist has none. */
 type Visit<T> = (sequences: NonNullable<Visited["sequences"]>) => Result<T> | Promise<Result<T>>;
 
-type TableFields = "counts" | "failing" | "database" | "kinds" | "stalledBatches";
+type TableFields =
+  | "counts"
+  | "failing"
+  | "database"
+  | "kinds"
+  | "stalledBatches"
+  | "runnableSeconds";
 type KindReport = NonNullable<DemandReport["kinds"]>[number];
 
 /** The refusal for a ticket without a row. */
@@ -234,7 +240,10 @@ export class TableHost {
     const options = () => this.#parts.prepared().options;
     const blockedKeys = () => queue?.paging.blockedKeys() ?? [];
     const kinds = () => queue?.report(clock.nowMs()).kinds?.map(({ name }) => name) ?? [];
-    const upkeep = queue && new Upkeep(this.#table, { clock, timers, options, blockedKeys, kinds });
+    const grantCount = () =>
+      queue && !this.#isLimited(queue.report(clock.nowMs())) ? queue.grantCount : undefined;
+    const upkeep =
+      queue && new Upkeep(this.#table, { clock, timers, options, blockedKeys, kinds, grantCount });
     this.#served = queue && upkeep && { queue, upkeep };
   }
 
@@ -260,6 +269,7 @@ export class TableHost {
       counts,
       failing: queue?.paging.failing(pendingItems, retries, nowMs),
       database,
+      runnableSeconds: own.runnableSeconds ?? upkeep?.standstillSeconds,
       ...(kinds.length > 0 && { kinds }),
       ...(stalledBatches.length > 0 && { stalledBatches }),
     };
@@ -269,9 +279,7 @@ export class TableHost {
   snapshot(own: DemandSnapshot): DemandSnapshot {
     const report = this.report(own);
     const { ready, delayed, leased } = report.counts;
-    const { maxRunning, rateLimit } = this.#parts.prepared().options;
-    const isLimited = own.paused || (maxRunning ?? rateLimit) !== undefined;
-    const freeRows = isLimited ? 0 : (this.upkeep?.waiting?.counts.free ?? 0);
+    const freeRows = this.#isLimited(own) ? 0 : (this.upkeep?.waiting?.counts.free ?? 0);
     const runnable = Math.max(freeRows, own.counts.ready - own.blockedItems);
     const added = this.#addedItems + this.#batches.addedItems;
     return {
@@ -292,6 +300,11 @@ export class TableHost {
     this.#adds.close();
     this.upkeep?.close();
     for (const resolve of this.#visits.values()) resolve(undefined);
+  }
+
+  #isLimited({ paused }: DemandReport): boolean {
+    const { maxRunning, rateLimit } = this.#parts.prepared().options;
+    return paused || (maxRunning ?? rateLimit) !== undefined;
   }
 
   async #run(statement: Statement): Promise<void> {

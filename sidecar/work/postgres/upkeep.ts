@@ -88,6 +88,8 @@ export interface UpkeepComponents {
   readonly blockedKeys: () => readonly string[];
   /** The kinds that the engine counts by name. */
   readonly kinds: () => readonly string[];
+  /** The grants of the engine so far. Undefined while a pause or a limit may hold rows back. */
+  readonly grantCount: () => number | undefined;
 }
 
 /** It lasts for one term. All methods that return a promise may throw a `DatabaseError`. */
@@ -101,6 +103,8 @@ export class Upkeep {
   /** Counts the signs that rows have changed. */
   #changes = 0;
   #slowSurvey: { readonly sentence: string; readonly atMs: number } | undefined;
+  /** The first of the latest counts that all found free rows, with no grant between them. */
+  #standstill: { readonly atMs: number; readonly grantCount: number } | undefined;
   #isClosed = false;
 
   constructor(table: DemandTable, components: UpkeepComponents) {
@@ -108,7 +112,9 @@ export class Upkeep {
     this.#components = components;
     const countWaiting = async () => {
       const blockedKeys = components.blockedKeys().slice(0, 10_000);
-      return (this.waiting = await this.#count<WaitingCounts>("count_waiting", blockedKeys));
+      this.waiting = await this.#count<WaitingCounts>("count_waiting", blockedKeys);
+      this.#reviewStandstill();
+      return this.waiting;
     };
     const countEnded = async () => (this.ended = await this.#count<EndedCounts>("count_ended"));
     const countLabels = async () => {
@@ -126,6 +132,21 @@ export class Upkeep {
   get slowness(): string | undefined {
     const { sentence, atMs = -Infinity } = this.#slowSurvey ?? {};
     return this.#components.clock.nowMs() - atMs < slowSurvey.shownMs ? sentence : undefined;
+  }
+
+  /** For how long rows have been free to run while the window has granted nothing. */
+  get standstillSeconds(): number | undefined {
+    const [first, last] = [this.#standstill, this.waiting];
+    if (first === undefined || first.grantCount !== this.#components.grantCount()) return undefined;
+    return last && (last.atMs - first.atMs) / 1_000;
+  }
+
+  #reviewStandstill(): void {
+    const [grantCount, last] = [this.#components.grantCount(), this.waiting];
+    if (grantCount === undefined || !last?.counts.free) this.#standstill = undefined;
+    else if (grantCount !== this.#standstill?.grantCount) {
+      this.#standstill = { atMs: last.atMs, grantCount };
+    }
   }
 
   changed(): void {

@@ -203,6 +203,7 @@ function fulfillPull(state: CapabilityState, pull: WaitingPull, nowMs: number): 
   const leases = state.parked.splice(0, Math.min(pull.max, startable(state)));
   const items = leases.map(({ item }) => item).filter((it) => it !== undefined);
   for (const lease of leases) start(state, lease, pull.presence, nowMs);
+  if (leases.length === pull.max && state.pulls.size === 0) state.freeSlots.fill();
   linger(state, pull.max - leases.length, nowMs);
   state.reply(pull.call, { kind: "pulled", items });
 }
@@ -218,6 +219,7 @@ function start(
   if (lease.item?.checkpoint) lease.checkpoint = Uint8Array.from(lease.item.checkpoint);
   lease.item = undefined;
   lease.startedAtMs = nowMs;
+  lease.target.lastItemAtMs = nowMs;
   lease.presence = presence;
   lease.autoRenewed = presence !== undefined;
   lease.untilMs = Math.max(lease.untilMs, nowMs);

@@ -203,6 +203,9 @@ export class CapabilityPool {
       this.#emitWanted();
     }
     state.balance(nowMs);
+    const isFull = state.draining || state.quiesced || state.running >= state.options.concurrency;
+    if (isFull) state.freeSlots.fill();
+    else state.freeSlots.observe(state.pulls.size > 0, nowMs);
     return state.takeEffects();
   }
 

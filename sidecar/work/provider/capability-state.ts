@@ -17,6 +17,7 @@ import { countLapse, type Lapses, staleRefusal, wasTooSlow } from "./lapsed-leas
 import { RunTimes } from "./lease-ahead.ts";
 import { credit, maxLeasesPerMessage, toDemand } from "../core/messages.ts";
 import type { CapabilityComponents } from "../core/ports.ts";
+import { FreeSlots } from "./free-slots.ts";
 import { WaitingPulls } from "./waiting-pulls.ts";
 import { countRefusedResult, type RefusedResults } from "./refused-result.ts";
 import { LeaseTokenWriter } from "../core/ticket.ts";
@@ -36,6 +37,7 @@ export class CapabilityState {
   readonly rtts = new Map<NodeId, number>();
   readonly settlementCache = new SettlementCache();
   readonly runTimes = new RunTimes();
+  readonly freeSlots = new FreeSlots();
   readonly tokens: LeaseTokenWriter;
   /** Whether a demand may have credit beyond the free slots. See lease-ahead.ts. */
   isLeasingAhead = false;

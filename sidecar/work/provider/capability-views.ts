@@ -27,6 +27,7 @@ export function capabilitySnapshot(state: CapabilityState, nowMs: number): Capab
     name: state.name,
     running: state.running,
     slots: state.options.concurrency,
+    freeSeconds: state.freeSlots.seconds(nowMs),
     demands,
     ...([...state.targets.values()].some(lacksPrimary) && { waitsForPrimary: true }),
     joinedNodes: [...new Set(joined.map(({ nodeId }) => nodeId))],
@@ -51,6 +52,7 @@ function targetSnapshot(
   nowMs: number,
 ): CapabilityChannelSnapshot {
   const rttMs = state.rttOf(target);
+  const { lastItemAtMs } = target;
   const channelState = stateOf(target);
   const reason = channelState === "joined" ? "" : reasonOf(target, nowMs);
   return {
@@ -59,6 +61,7 @@ function targetSnapshot(
     state: channelState,
     score,
     ...(rttMs !== undefined && { rttMs }),
+    ...(lastItemAtMs !== undefined && { lastItemSeconds: (nowMs - lastItemAtMs) / 1_000 }),
     leased: target.leases.size,
     credit: target.channel === undefined ? 0 : outstandingOf(target.channel),
     ...(reason !== "" && { reason }),

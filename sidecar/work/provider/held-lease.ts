@@ -135,6 +135,8 @@ export interface Target {
   channel: PoolChannel | undefined;
   /** The demand asked for the contract's descriptor set, so the next Hello includes it. */
   wantsDescriptors: boolean;
+  /** When the application last got an item of this demand. */
+  lastItemAtMs?: number;
   /** The incarnation of the demand's node that granted the leases. 0 until it is known. */
   grantedBy: Incarnation;
   leaseDurationMs: number;

@@ -70,6 +70,8 @@ export class DemandState {
   };
   /** When the program last added an item with an idempotency key or ordering key of its own. */
   lastKeyedMs = -Infinity;
+  /** Since when each tick has left items that only lack credit. */
+  runnableSinceMs: number | undefined;
   contract: WorkContract;
   options: DemandOptions;
   draining = false;

@@ -17,7 +17,7 @@ const maxCodeLength = 64;
 
 /** Scans all providers and their leased items. The host adds what the queue does not know. */
 export function demandReport(state: DemandState, nowMs: number): DemandReport {
-  const { store, options } = state;
+  const { store, options, runnableSinceMs } = state;
   const schedules = state.schedules.statuses().map(scheduleReport);
   const failing = failingOf(state, { pendingItems: store.pendingItems }, nowMs);
   return withoutEmptyLists({
@@ -26,6 +26,7 @@ export function demandReport(state: DemandState, nowMs: number): DemandReport {
     response: state.contract.response,
     counts: store.counts(),
     oldestReadySeconds: Math.max(0, nowMs - (store.ready.oldestSinceMs() ?? nowMs)) / 1_000,
+    ...(runnableSinceMs !== undefined && { runnableSeconds: (nowMs - runnableSinceMs) / 1_000 }),
     desiredProviders: options.desiredProviders,
     maxProviders: options.maxProviders,
     deficit: Math.max(0, options.desiredProviders - state.channels.admittedCount),

@@ -38,7 +38,9 @@ export function grantReady(state: DemandState, nowMs: number): void {
     for (const channel of touched) flush(state, channel);
   }
   notifyEmptyBacklog(state);
-  if (open && store.ready.grantable > 0 && store.limiter.allowsGrant) {
+  const isRunnable = open && store.ready.grantable > 0 && store.limiter.allowsGrant;
+  state.runnableSinceMs = isRunnable ? (state.runnableSinceMs ?? nowMs) : undefined;
+  if (isRunnable) {
     // A provider would move its credit back and forth for retries that it does not get.
     const hasBacklog = ({ isRestricted }: DemandChannel): boolean =>
       !isRestricted || store.ready.nextFirstAttempt() !== undefined;

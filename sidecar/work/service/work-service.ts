@@ -77,6 +77,8 @@ export interface CapabilityChannelView {
   readonly state: string;
   readonly score?: number;
   readonly rttMs?: number;
+  /** The time since the application last got an item of this queue. */
+  readonly lastItemSeconds?: number;
   /** One sentence that says why the Capability has not joined the Demand. */
   readonly reason?: string;
 }
@@ -88,6 +90,8 @@ export interface CapabilityView {
   readonly response: string;
   readonly running: number;
   readonly slots: number;
+  /** For how long the application has asked for more items than it has got. */
+  readonly freeSeconds?: number;
   readonly demands: readonly CapabilityChannelView[];
   /** One sentence that says why the application gets no items. Absent if it can get them. */
   readonly notDelivering?: string;

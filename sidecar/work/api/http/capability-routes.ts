@@ -53,6 +53,10 @@ const capabilitySchema = {
     response: text,
     running: number,
     slots: number,
+    freeSeconds: {
+      ...number,
+      description: "For how long the application has asked for more items than it has got.",
+    },
     demands: {
       type: "array",
       items: {
@@ -63,6 +67,10 @@ const capabilitySchema = {
           state: text,
           score: number,
           rttMs: number,
+          lastItemSeconds: {
+            ...number,
+            description: "The time since the application last got an item of this queue.",
+          },
           reason: text,
         },
       },

@@ -192,6 +192,10 @@ const demandSchema = {
         "The empty name stands for items without a kind.",
       items: text,
     },
+    runnableSeconds: {
+      ...number,
+      description: "For how long, without a break, it has had items that a free worker could get.",
+    },
     stalledBatches: {
       type: "array",
       description:
