@@ -13,10 +13,16 @@ export type OnProgress = (changed: number) => void;
 
 const waitMs = 1_000;
 
+interface Change {
+  changed: number;
+  readonly end: Promise<ChangeResult>;
+  hasEnded: boolean;
+  /** These wake the requests that wait. A race would stay attached to `end` for each of them. */
+  readonly waiters: Set<() => void>;
+}
+
 export class LongChanges {
-  readonly #byId = new LRUCache<string, { changed: number; readonly end: Promise<ChangeResult> }>({
-    max: 100,
-  });
+  readonly #byId = new LRUCache<string, Change>({ max: 100 });
 
   /** It rejects like `run`, unless that has already changed something. */
   start(run: (onProgress: OnProgress) => Promise<ChangeResult>): Promise<ChangeResult> {
@@ -28,7 +34,12 @@ export class LongChanges {
         const problem = `It has stopped, and may have changed more. ${failureOf(error).message}`;
         return { changed: change.changed, problems: [problem] };
       });
-    const change = { changed: 0, end };
+    const change: Change = { changed: 0, end, hasEnded: false, waiters: new Set() };
+    const onEnd = (): void => {
+      change.hasEnded = true;
+      for (const wake of change.waiters) wake();
+    };
+    end.then(onEnd, onEnd);
     this.#byId.set(id, change);
     return this.progress(id);
   }
@@ -38,11 +49,13 @@ export class LongChanges {
     if (change === undefined) {
       throw new InspectError("ARGUMENT_INVALID", "this change is not known", "Reload the list.");
     }
-    const waited = Promise.withResolvers<undefined>();
-    const timer = setTimeout(() => waited.resolve(undefined), waitMs);
-    const result = await Promise.race([change.end, waited.promise]).finally(() =>
-      clearTimeout(timer),
-    );
-    return result ?? { changed: change.changed, problems: [], runningId: id };
+    if (change.hasEnded) return change.end;
+    const { promise, resolve: wake } = Promise.withResolvers<void>();
+    const timer = setTimeout(wake, waitMs);
+    change.waiters.add(wake);
+    await promise;
+    change.waiters.delete(wake);
+    clearTimeout(timer);
+    return change.hasEnded ? change.end : { changed: change.changed, problems: [], runningId: id };
   }
 }

@@ -147,6 +147,33 @@ export function pureFindings(file: SourceFile): Finding[] {
   return findings;
 }
 
+/**
+ * A race stays attached to each of its promises until that settles. So it may only list calls,
+ * variables and their `promise`. A collection or a field may live much longer.
+ */
+export function raceFindings(file: SourceFile): Finding[] {
+  const findings: Finding[] = [];
+  walk(syntaxOf(file), (node) => {
+    if (!ts.isCallExpression(node) || !ts.isPropertyAccessExpression(node.expression)) return;
+    if (!/^Promise\.(race|any)$/.test(node.expression.getText())) return;
+    const isOwn = (it: ts.Node) =>
+      ts.isCallExpression(it) || /^\w+(\.promise)?$/.test(it.getText());
+    const foreign = node.arguments.flatMap((list) =>
+      ts.isArrayLiteralExpression(list) ? list.elements.filter((it) => !isOwn(it)) : [list],
+    );
+    for (const it of foreign) {
+      const remedy = "let what lives longer call a resolver, and remove that after the wait";
+      findings.push({
+        path: file.path,
+        line: lineOf(it),
+        message: `race: ${it.getText()}`,
+        remedy,
+      });
+    }
+  });
+  return findings;
+}
+
 function isConst(node: ts.AsExpression): boolean {
   return ts.isTypeReferenceNode(node.type) && node.type.getText() === "const";
 }

@@ -8,6 +8,7 @@ import {
   lineCount,
   optionFieldFindings,
   pureFindings,
+  raceFindings,
 } from "./source-rules.ts";
 import { moduleOf } from "./modules.ts";
 import { asLines, handWritten, readFiles, type SourceFile, shippedSource } from "./tree.ts";
@@ -55,6 +56,16 @@ describe("source files", () => {
     const files = shipped.filter(({ path }) => moduleOf(path)?.pure === true);
     expect(files.length).toBeGreaterThan(0);
     expect(asLines(files.flatMap(pureFindings))).toEqual([]);
+  });
+
+  test("race no promise that may live much longer than the race", () => {
+    const oncePerObject = new Set([
+      "race: this.#hold?.value.opened ?? ended",
+      "race: this.#configured.promise",
+      "race: exchange.response",
+    ]);
+    const findings = shipped.flatMap(raceFindings).filter((it) => !oncePerObject.has(it.message));
+    expect(asLines(findings)).toEqual([]);
   });
 
   test("name every export, never `export *` or default", () => {
@@ -112,6 +123,12 @@ describe("the checks of source files", () => {
       "escape: a cast (as)",
     ]);
     expect(escapeFindings(snippet("const a = 1 as number;"), true)).toEqual([]);
+  });
+
+  test("detect a race with a collection or a field", () => {
+    const text = "Promise.race([a, b(), c.promise, ...d, this.e]); Promise.any(f);";
+    const messages = raceFindings(snippet(text)).map(({ message }) => message);
+    expect(messages).toEqual(["race: ...d", "race: this.e", "race: f"]);
   });
 
   test("detect the clock and async functions in a PURE module", () => {
