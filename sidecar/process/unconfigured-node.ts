@@ -16,6 +16,7 @@ export function unconfiguredNode(health: Health): NodeService {
       add: refuseLater,
       item: refuseLater,
       watch: () => false,
+      unwatch: () => undefined,
       clocks: () => ({ nowMs: 0, nowEpochMs: 0 }),
       addsMayWait: () => false,
       items: refuseLater,

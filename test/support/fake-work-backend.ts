@@ -60,6 +60,7 @@ export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEven
   readonly adds: Add[] = [];
   readonly calls: Call[] = [];
   readonly watched: string[] = [];
+  readonly unwatched: string[] = [];
   readonly cancelled: string[] = [];
   window = { windowCommands: 1_000, windowBytes: 1_000_000 };
   /** Accepts each add at once, with the ticket `ticket-NUMBER`. */
@@ -96,6 +97,10 @@ export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEven
     if (kind.case === "watch") {
       this.watched.push(kind.value.ticket);
       this.accept(kind.value.number, kind.value.ticket);
+    }
+    if (kind.case === "unwatch") {
+      this.unwatched.push(kind.value.ticket);
+      this.#numbers.get(kind.value.ticket)?.delete(kind.value.number);
     }
     if (kind.case !== "add") return;
     this.adds.push(kind.value);

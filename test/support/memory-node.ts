@@ -195,6 +195,8 @@ export class MemoryNode implements NodeService, WorkService {
       : { ok: true, value: this.#view(item) };
   }
 
+  unwatch(): void {}
+
   watch(ticket: string): boolean {
     return this.#items.has(ticket);
   }

@@ -114,8 +114,9 @@ def test_no_id_of_a_visitor_ends_the_stream(rig: Rig) -> None:
 
 
 def test_waits_for_one_id_share_a_watch_that_outlives_a_reconnect(
-    rig: Rig, sent: list[str]
+    rig: Rig, sent: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("spillway._producer._LINGER_SECONDS", TOMORROW)
     proxy = rig.proxy(rig.producer_socket)
     demand = rig.demand(socket=proxy.path)
     ticket = demand.add(7)
@@ -141,6 +142,41 @@ def test_adds_that_wait_for_a_full_queue_hold_up_no_watch(rig: Rig) -> None:
         with pytest.raises(SpillwayError, match=r"^CANCELLED"):
             ticket.result()
         demand.close()
+
+
+def test_a_watch_ends_with_its_last_wait_and_can_begin_again(rig: Rig, sent: list[str]) -> None:
+    async def cancel_a_wait() -> None:
+        task = asyncio.create_task(async_demand.add_and_wait(1))
+        await asyncio.to_thread(eventually, lambda: async_demand._producer()._watched_by_ticket)
+        task.cancel()
+
+    demand, async_demand = rig.demand(), rig.async_demand()
+    asyncio.run(cancel_a_wait())
+    promised, shared, left = demand.add(2, watch=True), demand.add(3), demand.add(4)
+    with ThreadPoolExecutor(1) as pool:
+        staying = pool.submit(shared.result)
+        eventually(lambda: "watch" in sent)
+        for ticket in (promised, shared, left):
+            with pytest.raises(TimeoutError):
+                ticket.result(timeout=0)
+        with pytest.raises(TimeoutError):
+            demand.add_and_wait(5, timeout=0.1, idempotency_key="never cancelled")
+        eventually(lambda: not async_demand._producer()._entries and "unwatch" in sent)
+        eventually(lambda: len(demand._producer()._entries) == 2)
+        assert set(demand._producer()._watched_by_ticket) == {promised.id, shared.id}
+        rig.work(echo)
+        assert (staying.result(), left.result()) == (3, 4)
+
+
+def test_on_outcome_gets_an_outcome_whose_wait_was_given_up(rig: Rig, sent: list[str]) -> None:
+    seen: SimpleQueue[spillway.Outcome[int]] = SimpleQueue()
+    demand = rig.demand(on_outcome=seen.put)
+    for id in (demand.add(1).id, rig.demand().add(2).id):
+        with pytest.raises(TimeoutError):
+            demand.result(id, timeout=0)
+    eventually(lambda: "unwatch" in sent)
+    rig.work(echo)
+    assert seen.get().result() == 1
 
 
 def test_on_outcome_gets_only_its_own_adds_and_each_in_a_fresh_context(rig: Rig) -> None:

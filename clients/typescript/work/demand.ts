@@ -75,6 +75,11 @@ const maxHandledKeyed = 10_000;
 
 type Ended = OutcomeMessage | Refusal;
 
+interface Watch {
+  readonly submission: Submission;
+  readonly listeners: Set<(ended: Ended) => void>;
+}
+
 /**
  * A queue, as a producer sees it: its items (jobs) wait until a worker takes them. A Demand
  * connects at its first use, and keeps the process alive only while the program waits for it.
@@ -95,8 +100,8 @@ export class Demand<Req = unknown, Res = unknown> {
   readonly #ignoredSettings: ReturnType<typeof ignoredSettingsWarning>;
   /** Counts what `close` waits for: responses, wanted outcomes, and calls of the handler. */
   readonly #inFlight = new WaitGroup();
-  /** Each id has one watch, however often a wait for it is given up. */
-  readonly #watches = new Map<string, Set<(ended: Ended) => void>>();
+  /** The waits for one id share a watch, which ends with the last of them. */
+  readonly #watches = new Map<string, Watch>();
   readonly #ended = Promise.withResolvers<Refusal>();
   /** The last run that the handler has seen, by ticket. */
   readonly #handledRuns = new RecentMap<string, number>(maxHandledKeyed);
@@ -225,11 +230,14 @@ export class Demand<Req = unknown, Res = unknown> {
   ): Promise<Res> {
     signal?.throwIfAborted();
     const add = this.#add("addAndWait", request, options);
+    // The handler may want the outcome too, and so does `close` without a sidecar.
+    const isOnlyWaiter = add.ended === undefined;
     const outcome = this.#outcomeOf(add);
     const ended = await this.#wait((resolve) => {
       void outcome.then(resolve);
       return () => {
         if (add.ticket === undefined) this.#hold?.value.cancel(add);
+        if (isOnlyWaiter) this.#hold?.value.unwatch(add);
       };
     }, signal);
     if (add.ticket === undefined && add.refusal !== undefined) throw new ItemError(add.refusal);
@@ -286,6 +294,7 @@ export class Demand<Req = unknown, Res = unknown> {
   async result(id: string, options: ResultOptions = {}): Promise<Res> {
     checkOptions("result", options, { signal: "unchecked" });
     options.signal?.throwIfAborted();
+    this.announce();
     const ended = await this.#wait((resolve) => this.#watch(id, resolve), options.signal);
     return resultOf(this.#decode(ended), false);
   }
@@ -554,7 +563,8 @@ export class Demand<Req = unknown, Res = unknown> {
   /** Keeps the test's queue open until the item has ended, as a sidecar does after `close`. */
   #observe(ticket: string, bytes: Uint8Array, options: WorkItemOptions, testMode: TestMode): void {
     const { value: producer, release } = this.#program.holdProducer(this.#spec);
-    const outcome = producer.watch(testMode, ticket).then((ended) => this.#decode(ended));
+    const watch = producer.submissionOf(testMode, ticket);
+    const outcome = producer.outcomeOf(watch).then((ended) => this.#decode(ended));
     const request = this.#request.fromBinary(bytes);
     testMode.observe({ demand: this.name, ticket, request, options }, outcome);
     void outcome.then(release);
@@ -585,20 +595,27 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   #watch(id: string, listener: (ended: Ended) => void): (() => void) | void {
-    this.announce();
     const producer = this.#hold?.value;
     const refusal = refuseTicket(id);
     if (producer === undefined || refusal !== undefined) return listener(refusal ?? closedRefusal);
-    const listeners = this.#watches.get(id) ?? new Set();
-    if (!this.#watches.has(id)) {
-      this.#watches.set(id, listeners);
-      void producer.watch(this, id).then((ended) => {
-        this.#watches.delete(id);
-        for (const it of listeners) it(ended);
-      });
-    }
+    const { submission, listeners } = this.#watches.get(id) ?? this.#beginWatch(producer, id);
     listeners.add(listener);
-    return () => listeners.delete(listener);
+    return () => {
+      listeners.delete(listener);
+      if (listeners.size > 0) return;
+      this.#watches.delete(id);
+      producer.unwatch(submission);
+    };
+  }
+
+  #beginWatch(producer: Producer, id: string): Watch {
+    const watch: Watch = { submission: producer.submissionOf(this, id), listeners: new Set() };
+    this.#watches.set(id, watch);
+    void producer.outcomeOf(watch.submission).then((ended) => {
+      if (this.#watches.get(id) === watch) this.#watches.delete(id);
+      for (const it of watch.listeners) it(ended);
+    });
+    return watch;
   }
 
   /** @param listen may return a function that is called if the signal aborts. */

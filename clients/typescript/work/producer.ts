@@ -8,8 +8,9 @@
  * **States.** An add waits in the *backlog* until the window has space, and is *pending* until the
  * sidecar responds. Then it is forgotten, here and in the sidecars, unless the program wants its
  * outcome: such an item is *watched* until that arrives. An outcome that is wanted later, or that
- * of another program's item, is requested with a `watch`. When a stream ends, `Reconnector` opens
- * another. Each watched item then gets a `watch`, and each pending add is sent again as a repeat.
+ * of another program's item, is requested with a `watch`. One that is no longer wanted gets an
+ * `unwatch`. When a stream ends, `Reconnector` opens another. Each watched item then gets a
+ * `watch`, and each pending add is sent again as a repeat.
  *
  * **Deduplication.** A producer has one random id for all its streams, and numbers its adds. The
  * queue stores a receipt for each (id, number), and responds to a repeat with the first ticket
@@ -76,7 +77,7 @@ export class Submission {
   number = 0;
   ticket: string | undefined;
   refusal: Refusal | undefined;
-  /** Set once the program wants the outcome. */
+  /** Set while the program wants the outcome. */
   ended: PromiseWithResolvers<Outcome | Refusal> | undefined;
   isAccepted = false;
   sendCount = 0;
@@ -173,13 +174,13 @@ export class Producer {
     return add;
   }
 
-  /** Requests the outcome of any item of the Demand. */
-  watch(owner: object, ticket: string): Promise<Outcome | Refusal> {
-    if (this.#refusal !== undefined) return Promise.resolve(this.#refusal);
+  /** Stands for any item of the Demand, so that `outcomeOf` can request its outcome. */
+  submissionOf(owner: object, ticket: string): Submission {
     const watch = new Submission(owner);
+    if (this.#refusal !== undefined) return watch.refuse(this.#refusal);
     watch.number = ++this.#lastNumber;
     watch.ticket = ticket;
-    return this.outcomeOf(watch);
+    return watch;
   }
 
   /** Requests the outcome of an add. It never rejects. */
@@ -189,6 +190,16 @@ export class Producer {
     if (add.refusal !== undefined) add.ended.resolve(add.refusal);
     else if (add.ticket !== undefined) this.#enqueue(add);
     return add.ended.promise;
+  }
+
+  /**
+   * Takes `outcomeOf` back for good. A cancelled add stays watched, because its cancellation is
+   * repeated until the outcome arrives.
+   */
+  unwatch(it: Submission): void {
+    if (!this.#open.has(it.number) || it.isCancelled) return;
+    it.ended = undefined;
+    if (it.ticket !== undefined) this.#forget(it);
   }
 
   /**
@@ -211,7 +222,10 @@ export class Producer {
   /** Ends all that a Demand object still waits for. */
   async abandon(owner: object): Promise<void> {
     const own = [...this.#open.values()].filter((it) => it.owner === owner);
-    for (const it of own) this.#refuse(it, closedRefusal, it.sendCount > 0);
+    for (const it of own) {
+      if (!it.isCancelled) this.#forget(it);
+      this.#refuse(it, closedRefusal, it.sendCount > 0);
+    }
     // Cancellations from this tick must still be sent.
     if (own.some(({ isCancelled }) => isCancelled)) await this.#reconnector.stream?.flushed();
   }
@@ -271,10 +285,7 @@ export class Producer {
     const { request, options, ticket } = add;
     const number = BigInt(add.number);
     add.isWatched = add.ended !== undefined;
-    if (ticket !== undefined) {
-      this.#send({ case: "watch", value: { $typeName: "spillway.app.v1.Watch", number, ticket } });
-      return;
-    }
+    if (ticket !== undefined) return this.#sendWatch("watch", number, ticket);
     while (this.#isConfirmed(this.#confirmedThrough + 1)) this.#confirmedThrough += 1;
     const value = addMessage(request, options);
     value.number = number;
@@ -283,6 +294,17 @@ export class Producer {
     value.withoutOutcome = !add.isWatched;
     add.sendCount += 1;
     this.#send({ case: "add", value }, request.length);
+  }
+
+  #sendWatch(name: "watch" | "unwatch", number: bigint, ticket: string): void {
+    this.#send({ case: name, value: { $typeName: "spillway.app.v1.Watch", number, ticket } });
+  }
+
+  /** A pending command gets its `unwatch` when its response arrives. */
+  #forget({ number, ticket, isWatched }: Submission): void {
+    this.#open.delete(number);
+    if (!isWatched || ticket === undefined || this.#pendingBytes.has(number)) return;
+    this.#sendWatch("unwatch", BigInt(number), ticket);
   }
 
   #isConfirmed(number: number): boolean {
@@ -308,8 +330,9 @@ export class Producer {
     this.#window.usedBytes -= this.#pendingBytes.get(number) ?? 0;
     this.#pendingBytes.delete(number);
     if (this.#unsentAdds.length + this.#unsentWatches.length > 0) this.#sendSoon();
-    if (add === undefined) return;
-    if (kind.case === "added") this.#onAdded(add, kind.value.ticket);
+    if (add === undefined) {
+      if (kind.case === "added") this.#sendWatch("unwatch", kind.value.number, kind.value.ticket);
+    } else if (kind.case === "added") this.#onAdded(add, kind.value.ticket);
     else this.#onRefused(add, kind.value);
   }
 
@@ -327,7 +350,7 @@ export class Producer {
   #onAdded(add: Submission, ticket: string): void {
     if (add.ticket === undefined) this.#dropRequest(add);
     add.accept(ticket);
-    if (add.ended === undefined) this.#open.delete(add.number);
+    if (add.ended === undefined) this.#forget(add);
     else if (!add.isWatched) this.#enqueue(add);
     else if (add.isCancelled) this.#send({ case: "cancel", value: ticket });
   }

@@ -73,6 +73,7 @@ export function readProduceRequest(from: WireReader, end: number): pb.ProduceReq
 
 export function writeProduceCommand(to: WireWriter, it: Init<pb.ProduceCommand>): number {
   const end = to.size;
+  if (it.kind?.case === "unwatch") to.uint32(58, writeWatch(to, it.kind.value));
   if (it.kind?.case === "call") to.uint32(50, writeCall(to, it.kind.value));
   if (it.kind?.case === "acknowledge") to.string(42, it.kind.value);
   if (it.kind?.case === "cancel") to.string(34, it.kind.value);
@@ -92,6 +93,7 @@ export function readProduceCommand(from: WireReader, end: number): pb.ProduceCom
     case 34: it.kind = { case: "cancel", value: from.string() }; break;
     case 42: it.kind = { case: "acknowledge", value: from.string() }; break;
     case 50: it.kind = { case: "call", value: readCall(from, from.end()) }; break;
+    case 58: it.kind = { case: "unwatch", value: readWatch(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;

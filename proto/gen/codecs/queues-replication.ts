@@ -218,6 +218,7 @@ export function readRestoring(from: WireReader, end: number): pb.Restoring {
 
 export function writeForward(to: WireWriter, it: Init<pb.Forward>): number {
   const end = to.size;
+  for (let at = it.unwatched?.length ?? 0; at-- > 0; ) to.string(58, it.unwatched![at]!);
   if (it.wantsUnacknowledged !== undefined && it.wantsUnacknowledged !== false) to.bool(48, it.wantsUnacknowledged);
   for (let at = it.acknowledged?.length ?? 0; at-- > 0; ) to.string(42, it.acknowledged![at]!);
   for (let at = it.watched?.length ?? 0; at-- > 0; ) to.string(34, it.watched![at]!);
@@ -228,8 +229,8 @@ export function writeForward(to: WireWriter, it: Init<pb.Forward>): number {
 }
 
 export function readForward(from: WireReader, end: number): pb.Forward {
-  from.count(6);
-  const it: pb.Forward = { $typeName: "spillway.queues.v1.Forward", round: 0, adds: [], abandoned: [], watched: [], acknowledged: [], wantsUnacknowledged: false };
+  from.count(7);
+  const it: pb.Forward = { $typeName: "spillway.queues.v1.Forward", round: 0, adds: [], abandoned: [], watched: [], acknowledged: [], wantsUnacknowledged: false, unwatched: [] };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.round = from.double(); break;
     case 18: it.adds.push(readForwardedAdd(from, from.end())); break;
@@ -237,6 +238,7 @@ export function readForward(from: WireReader, end: number): pb.Forward {
     case 34: it.watched.push(from.string()); break;
     case 42: it.acknowledged.push(from.string()); break;
     case 48: it.wantsUnacknowledged = from.bool(); break;
+    case 58: it.unwatched.push(from.string()); break;
     default: from.skip(tag);
   }
   return it;

@@ -76,6 +76,9 @@ const lossRemedies = {
   postgres: "",
 } as const;
 
+/** These waiters stand for readers that may reconnect, and must then have missed nothing. */
+const readers = { named: {}, ofAll: {} } as const;
+
 export class DemandHost implements ChannelHandler {
   readonly name: string;
   /** Whether all pods of the Demand have one queue. Otherwise this pod is a group of one. */
@@ -242,16 +245,15 @@ export class DemandHost implements ChannelHandler {
     given: AddOptions,
     signal?: AbortSignal,
   ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
-    // The backlog of a table has no bound, so a reader that has left must not fill the watches.
-    if (this.table?.isWatchingMost && this.#watchersOfAll.size === 0) this.#watchesAll = false;
-    const hasReader = this.#watchesAll || given.submitter !== undefined;
-    const options = hasReader ? { ...given, withoutOutcome: false } : given;
+    const reader = this.#readerOf(given);
     const refusal = this.#removedUntilMs === Infinity ? undefined : removedDemand(this.name);
     if (this.table !== undefined) {
-      if (refusal === undefined || options.origin?.isRepeat)
-        return this.table.add(request, options);
+      if (refusal === undefined || given.origin?.isRepeat)
+        return this.table.add(request, given, reader);
       return Promise.resolve({ ok: false, refusal });
     }
+    // The size of this queue limits its watches, so that of a reader lasts until the outcome.
+    const options = reader ? { ...given, withoutOutcome: false, waiter: undefined } : given;
     const contractTag = contractTagOf(this.contract.work);
     const mayExist = options.origin !== undefined || this.options.queue.durability !== "memory";
     return new Promise((resolve) => {
@@ -337,24 +339,28 @@ export class DemandHost implements ChannelHandler {
     };
   }
 
-  /** Whether the outcome of this unfinished item will reach the subscribers. */
-  awaits(ticket: string): boolean {
-    if (this.isReplicated) return this.#pod.awaits(ticket);
-    return this.queue.sequenceOf(ticket) !== undefined;
+  /** Adds a waiter to a watch of a replicated queue. @returns false if the ticket has none. */
+  joinWatch(ticket: string, waiter: object): boolean {
+    if (!this.#pod.awaits(ticket)) return false;
+    this.#pod.watch(ticket, waiter);
+    return true;
   }
 
   /** See `ProducerService.watch`. */
-  watch(ticket: string): boolean {
-    if (this.table !== undefined) return this.table.watch(ticket);
-    if (this.isReplicated) this.#pump.later({ type: "watchTicket", ticket });
-    return this.isReplicated || this.awaits(ticket);
+  watch(ticket: string, waiter: object): boolean {
+    if (this.table !== undefined) return this.table.watch(ticket, waiter);
+    if (this.isReplicated) this.#pump.later({ type: "watchTicket", ticket, waiter });
+    return this.isReplicated || this.queue.sequenceOf(ticket) !== undefined;
+  }
+
+  unwatch(ticket: string, waiter: object): void {
+    if (this.isReplicated) this.#pump.later({ type: "unwatchTicket", ticket, waiter });
   }
 
   /** Whether this pod is a group of one, and the ticket is of its queue. */
   isIssuerOf(ticket: string, { nodeId }: TicketParts): boolean {
-    return (
-      !this.isReplicated && (this.#keeper?.isOrSucceeds(nodeId) === true || this.awaits(ticket))
-    );
+    if (this.isReplicated) return false;
+    return this.#keeper?.isOrSucceeds(nodeId) || this.queue.sequenceOf(ticket) !== undefined;
   }
 
   /** The item, as long as it is pending in this queue or its outcome is retained. */
@@ -587,6 +593,22 @@ export class DemandHost implements ChannelHandler {
     this.#pump.handle({ type: "configure", contract: this.contract.work, options: this.options });
   }
 
+  #readerOf({ submitter }: AddOptions): object | undefined {
+    // The backlog of a table has no bound, so a reader that has left must not fill the watches.
+    if (this.#watchesAll && this.table?.isWatchingMost && this.#watchersOfAll.size === 0) {
+      this.#watchesAll = false;
+      this.table.pod.unwatchAll(readers.ofAll);
+    }
+    if (submitter !== undefined) return readers.named;
+    return this.#watchesAll ? readers.ofAll : undefined;
+  }
+
+  #onReply(call: number, reply: DemandReply): void {
+    if (this.#calls.resolve(call, reply) || reply.kind !== "added") return;
+    // The caller has left in this very tick, without the ticket that it would need for this.
+    if (reply.waiter !== undefined) this.unwatch(reply.ticket, reply.waiter);
+  }
+
   readonly #abandon = (call: number): void => {
     this.#pump.handle({ type: "addCancelled", call });
   };
@@ -662,7 +684,7 @@ export class DemandHost implements ChannelHandler {
         this.backpressure.channelClosed(effect.channelId);
         return channels.close(effect.channelId);
       case "reply":
-        return void this.#calls.resolve(effect.call, effect.reply);
+        return this.#onReply(effect.call, effect.reply);
       case "outcome":
         // An outcome of a replicated queue goes to the streams of the pod that added the item.
         if (!this.isReplicated) this.outcomes.append(effect);

@@ -214,13 +214,20 @@ export class Demands {
   /** Waits if the outcome of an item at the primary will arrive at this pod. */
   async waitForAdded(ticket: string, waitMs: number, signal?: AbortSignal) {
     const { waiters } = this.#components;
-    const isAwaited = this.#hostOf(ticket)?.awaits(ticket) === true && !waiters.isFull;
-    return isAwaited ? waiters.wait(ticket, waitMs, signal) : undefined;
+    const [host, waiter] = [this.#hostOf(ticket), {}];
+    if (waiters.isFull || host?.joinWatch(ticket, waiter) !== true) return undefined;
+    const ended = await waiters.wait(ticket, waitMs, signal);
+    if (ended === undefined) host.unwatch(ticket, waiter);
+    return ended;
   }
 
   /** See `ProducerService.watch`. */
-  watch(ticket: string): boolean {
-    return this.#hostOf(ticket)?.watch(ticket) ?? false;
+  watch(ticket: string, waiter: object): boolean {
+    return this.#hostOf(ticket)?.watch(ticket, waiter) ?? false;
+  }
+
+  unwatch(ticket: string, waiter: object): void {
+    this.#hostOf(ticket)?.unwatch(ticket, waiter);
   }
 
   /** Whether this class has the last word on a ticket. Otherwise a primary or the issuer has. */

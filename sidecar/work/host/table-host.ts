@@ -135,12 +135,15 @@ export class TableHost {
     return counts && { waiting: counts.ready + counts.blocked, delayed: counts.delayed };
   }
 
-  async add(request: Uint8Array, options: AddOptions): Promise<Added> {
+  /** @param reader awaits the outcome besides the caller. */
+  async add(request: Uint8Array, options: AddOptions, reader?: object): Promise<Added> {
     const { contract, options: settings } = this.#parts.prepared();
     const problem =
       validateRowOptions(options, this.#components.wallClock.nowEpochMs()) ??
       validateItem(request, options, windowOptions(settings).queue) ??
-      (options.withoutOutcome === true ? undefined : this.#tooManyWatches());
+      (options.withoutOutcome === true && reader === undefined
+        ? undefined
+        : this.#tooManyWatches());
     if (problem !== undefined) return refused(problem);
     const isKeyed = options.idempotencyKey !== undefined;
     const digest = isKeyed ? contract.resolved.request.digest(request) : undefined;
@@ -149,7 +152,8 @@ export class TableHost {
     if (!added.ok) return added;
     this.#addedItems += 1;
     this.upkeep?.changed();
-    if (options.withoutOutcome !== true) this.pod.watch(added.value.ticket);
+    if (options.withoutOutcome !== true) this.pod.watch(added.value.ticket, options.waiter);
+    if (reader !== undefined) this.pod.watch(added.value.ticket, reader);
     this.#parts.later({ type: "added" });
     return added;
   }
@@ -175,9 +179,9 @@ export class TableHost {
   }
 
   /** @returns false if this pod awaits too many outcomes. */
-  watch(ticket: string): boolean {
+  watch(ticket: string, waiter: object): boolean {
     if (this.isWatchingMost) return false;
-    this.pod.watch(ticket);
+    this.pod.watch(ticket, waiter);
     this.#parts.later({ type: "added" });
     return true;
   }

@@ -178,7 +178,7 @@ export function describeAdds(batch: readonly (RowAdd & { readonly receipt?: stri
   let end = 1;
   return JSON.stringify(
     batch.map(({ request: { length }, options, contractTag, receipt, digest }) => {
-      const { origin: _origin, withoutOutcome: _withoutOutcome, ...named } = options;
+      const { origin: _origin, withoutOutcome: _without, waiter: _waiter, ...named } = options;
       return { ...named, start: (end += length) - length, length, contractTag, receipt, digest };
     }),
   );

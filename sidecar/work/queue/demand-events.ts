@@ -68,6 +68,8 @@ export interface AddOptions {
   readonly origin?: AddOrigin;
   /** Nobody at the adding pod awaits the outcome, so no pod remembers the ticket for it. */
   readonly withoutOutcome?: boolean;
+  /** Identifies who awaits the outcome, for `unwatch`. Without it, the watch ends with the item. */
+  readonly waiter?: object | undefined;
 }
 
 export const bulkActions = ["count", "cancel", "redrive", "discard"] as const;
@@ -201,6 +203,8 @@ export type DemandReply =
       readonly state: ItemState;
       /** False for a repeat, and if the idempotency key or unique key matched an item. */
       readonly created: boolean;
+      /** That of the add, if it was forwarded. */
+      readonly waiter?: object | undefined;
     }
   | { readonly kind: "committed" }
   | { readonly kind: "cancelled"; readonly sequence: number; readonly state: ItemState }

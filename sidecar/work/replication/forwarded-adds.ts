@@ -34,6 +34,8 @@ interface Sender {
   readonly round: number;
   /** The calls of its adds that have no reply yet, by number. */
   readonly calls: ChurnMap<number, number>;
+  /** Its tickets in `#watchLists`, without those that it has ceased to await since. */
+  readonly listed: Set<string>;
   adds: AddResult[];
   ended: { readonly ticket: string; readonly item: ItemInfo | undefined }[];
   /** Set if the pod has asked for them in this tick. */
@@ -80,11 +82,11 @@ export class ForwardedAdds {
   }
 
   take({ nodeId, incarnation }: Member, forward: Forward, nowMs: number): void {
-    const { round, adds, abandoned, watched, acknowledged } = forward;
+    const { round, adds, abandoned, watched, unwatched, acknowledged } = forward;
     let sender = this.#senders.get(nodeId);
     if (sender?.round !== round) {
       this.forget(nodeId, nowMs);
-      sender = { nodeId, round, calls: new ChurnMap(), adds: [], ended: [] };
+      sender = { nodeId, round, calls: new ChurnMap(), listed: new Set(), adds: [], ended: [] };
       this.#senders.set(nodeId, sender);
     }
     for (const add of adds) {
@@ -98,6 +100,12 @@ export class ForwardedAdds {
     }
     for (const number of abandoned) this.#abandon(sender, sender.calls.get(number), nowMs);
     if (watched.length > 0) this.#watchLists.push({ sender, tickets: watched });
+    for (const ticket of watched) sender.listed.add(ticket);
+    for (const ticket of unwatched) {
+      sender.listed.delete(ticket);
+      const sequence = this.#queue.sequenceOfForeign(ticket) ?? 0;
+      this.#unwatch(nodeId, this.#nameOf({ ticket, sequence }));
+    }
     for (const ticket of acknowledged) {
       const sequence = this.#queue.sequenceOfForeign(ticket);
       if (sequence !== undefined) this.#queue.take({ type: "acknowledge", sequence }, nowMs);
@@ -119,11 +127,12 @@ export class ForwardedAdds {
     this.#watchers.delete(ticket);
   }
 
-  /** Withdraws a pod's adds that wait for capacity. It repeats them if it comes back. */
+  /** Drops a pod's watches, and its adds that wait for capacity. It repeats them if it returns. */
   forget(nodeId: NodeId, nowMs: number): void {
     const sender = this.#senders.get(nodeId);
     if (sender === undefined) return;
     for (const call of [...sender.calls.values()]) this.#abandon(sender, call, nowMs);
+    for (const name of this.#watchers.keys()) this.#unwatch(nodeId, name);
     this.#senders.delete(nodeId);
   }
 
@@ -137,7 +146,9 @@ export class ForwardedAdds {
     }
     for (const { sender, tickets } of this.#watchLists.splice(0, watchListsPerTick)) {
       if (this.#senders.get(sender.nodeId) !== sender) continue;
-      for (const it of tickets) this.#watch(sender, it, this.#queue.sequenceOfForeign(it));
+      for (const it of tickets) {
+        if (sender.listed.delete(it)) this.#watch(sender, it, this.#queue.sequenceOfForeign(it));
+      }
     }
     for (; this.#routedCall > this.#lastCall; this.#routedCall--) {
       const waiting = this.#calls.get(this.#routedCall - 1);
@@ -199,6 +210,13 @@ export class ForwardedAdds {
     const name = this.#nameOf({ ticket, sequence });
     const watchers = this.#watchers.get(name) ?? [];
     if (!watchers.includes(sender.nodeId)) this.#watchers.set(name, [...watchers, sender.nodeId]);
+  }
+
+  #unwatch(nodeId: NodeId, name: number | string): void {
+    const watchers = this.#watchers.get(name) ?? [];
+    const index = watchers.indexOf(nodeId);
+    if (index >= 0) watchers.splice(index, 1);
+    if (watchers.length === 0) this.#watchers.delete(name);
   }
 
   /** A sequence is faster, but an item gets another each time that it is loaded. */

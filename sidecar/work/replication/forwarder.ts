@@ -1,4 +1,15 @@
-/** A pod's adds on their way to the primary, and the tickets whose outcomes it awaits. */
+/**
+ * A pod's adds on their way to the primary, and the tickets whose outcomes it awaits.
+ *
+ * **Watches.** The primary knows which pods watch a ticket, and each pod knows its own waiters,
+ * such as HTTP requests. A watch ends with the outcome or with its last waiter. Waiters are objects
+ * and not a count, so one that leaves late or twice cannot end the watch of another.
+ *
+ * An add begins its watch at the primary, before this pod knows the ticket. If a watch of the same
+ * ticket ends meanwhile, the primary drops both. So the ticket of each add that was pending when
+ * `unwatched` was sent is watched again. A new round replaces all watches of the pod, which makes
+ * up for lost messages.
+ */
 import type {
   AddRefusal,
   AddResult,
@@ -37,9 +48,13 @@ const addRefusalCodes: readonly WorkRefusalCode[] = [
 
 const noBytes = new Uint8Array(0);
 
+/** This waiter never leaves. */
+const untilOutcome = {};
+
 interface PendingAdd {
   readonly call: number;
   readonly message: ForwardedAdd;
+  readonly waiter: object | undefined;
   /** Why the add is refused unless it already has a ticket. */
   readonly refusal: WorkRefusal | undefined;
   /** Infinity while the primary says that the add waits for capacity. */
@@ -63,12 +78,14 @@ export class Forwarder {
   readonly #id: string;
   readonly #pending = new SequenceMap<PendingAdd>();
   readonly #byCall = new ChurnMap<number, PendingAdd>();
-  /** At most one for each open item of the queue. */
-  readonly #watched = new ChurnMap<string, string>();
+  /** The waiters by ticket. There is at most one entry for each open item of the queue. */
+  readonly #watched = new ChurnMap<string, object[]>();
   #pendingBytes = 0;
   #lastNumber = 0;
   /** No add up to this number is pending. */
   #confirmedThrough = 0;
+  /** The number of the last add that was sent before an `unwatched`. */
+  #lastBeforeUnwatch = 0;
   #round = 0;
   #wakesPrimary = false;
   #unsent = nothingUnsent();
@@ -108,7 +125,7 @@ export class Forwarder {
       return;
     }
     this.#lastNumber += 1;
-    const { origin } = options;
+    const { origin, waiter } = options;
     const sent: typeof options = refusal === undefined ? options : {};
     const message: ForwardedAdd = {
       $typeName: "spillway.queues.v1.ForwardedAdd",
@@ -136,7 +153,7 @@ export class Forwarder {
       submitter: sent.submitter,
       withoutOutcome: options.withoutOutcome ?? false,
     };
-    const pending = { call, message, refusal, timeoutAtMs: nowMs + responseTimeoutMs };
+    const pending = { call, message, waiter, refusal, timeoutAtMs: nowMs + responseTimeoutMs };
     this.#pending.set(message.number, pending);
     this.#byCall.set(call, pending);
     this.#pendingBytes += message.request.length;
@@ -155,14 +172,28 @@ export class Forwarder {
 
   /** Whether `addedItemEnded` will follow for this ticket. */
   awaits(ticket: string): boolean {
-    return this.#watched.get(ticket) !== undefined;
+    return this.#watched.has(ticket);
   }
 
   /** Awaits the outcome of an item, whichever pod has added it. */
-  watch(ticket: string): void {
-    if (this.awaits(ticket)) return;
-    this.#watched.set(ticket, ticket);
-    this.#unsent.watched.push(ticket);
+  watch(ticket: string, waiter?: object): void {
+    if (!this.awaits(ticket)) this.#unsent.watched.push(ticket);
+    this.#addWaiter(ticket, waiter);
+  }
+
+  unwatch(ticket: string, waiter: object): void {
+    const waiters = this.#watched.get(ticket) ?? [];
+    const index = waiters.indexOf(waiter);
+    if (index < 0) return;
+    waiters.splice(index, 1);
+    if (waiters.length > 0) return;
+    this.#watched.delete(ticket);
+    this.#unsent.unwatched.push(ticket);
+  }
+
+  /** Scans all watches. */
+  unwatchAll(waiter: object): void {
+    for (const ticket of this.#watched.keys()) this.unwatch(ticket, waiter);
   }
 
   acknowledge(ticket: string): void {
@@ -184,7 +215,8 @@ export class Forwarder {
     this.#unsent = {
       adds,
       abandoned: [],
-      watched: [...this.#watched.values()],
+      watched: [...this.#watched.keys()],
+      unwatched: [],
       acknowledged: this.#unsent.acknowledged,
       wantsUnacknowledged: this.#unacknowledged === "wanted",
     };
@@ -201,12 +233,16 @@ export class Forwarder {
 
   /** Tickets are made only now, when the queue is known. @returns the messages for its primary. */
   flush(): Forward[] {
-    const { adds, abandoned, watched, acknowledged, wantsUnacknowledged } = this.#unsent;
-    const entries = adds.length + abandoned.length + watched.length + acknowledged.length;
+    const { adds, abandoned, watched, unwatched, acknowledged, wantsUnacknowledged } = this.#unsent;
+    const entries =
+      adds.length + abandoned.length + watched.length + unwatched.length + acknowledged.length;
     const wakes = this.#wakesPrimary && entries === 0;
     this.#wakesPrimary = false;
     if (entries === 0 && !wantsUnacknowledged && !wakes) return [];
     this.#unsent = nothingUnsent();
+    if (unwatched.length > 0) this.#lastBeforeUnwatch = this.#lastNumber;
+    // A ticket may be in both lists. Its end is sent last, unless it has a waiter again.
+    const left = unwatched.filter((it) => !this.awaits(it));
     const { tickets } = this.#components;
     for (const add of adds) add.ticket ||= tickets.write(tickets.next());
     const $typeName = "spillway.queues.v1.Forward";
@@ -215,6 +251,7 @@ export class Forwarder {
       ...inMessages(adds, ({ request }) => request.length).map((it) => ({ ...empty, adds: it })),
       ...inMessages(abandoned, () => 0).map((it) => ({ ...empty, abandoned: it })),
       ...inMessages(watched, () => 0).map((it) => ({ ...empty, watched: it })),
+      ...inMessages(left, () => 0).map((it) => ({ ...empty, unwatched: it })),
       ...inMessages(acknowledged, () => 0).map((it) => ({ ...empty, acknowledged: it })),
       ...(wantsUnacknowledged || wakes ? [{ ...empty, wantsUnacknowledged }] : []),
     ];
@@ -225,14 +262,21 @@ export class Forwarder {
     if (results.round !== this.#round) return;
     for (const result of results.adds) {
       const pending = this.#pending.get(result.number);
-      if (pending === undefined) continue;
+      if (pending === undefined) {
+        // The caller has gone, but the primary had accepted its add by then.
+        if (result.ticket !== "") this.#unsent.unwatched.push(result.ticket);
+        continue;
+      }
       if (result.ticket === "" && result.refusal === undefined) {
         pending.timeoutAtMs = Infinity;
         continue;
       }
       this.#remove(pending);
       const isWatched = result.refusal === undefined && !pending.message.withoutOutcome;
-      if (isWatched) this.#watched.set(result.ticket, result.ticket);
+      if (isWatched) {
+        if (result.number <= this.#lastBeforeUnwatch) this.watch(result.ticket, pending.waiter);
+        else this.#addWaiter(result.ticket, pending.waiter);
+      }
       this.#emit({ type: "reply", call: pending.call, reply: replyOf(result, pending) });
     }
     for (const ended of results.ended) {
@@ -244,6 +288,12 @@ export class Forwarder {
     }
     for (const ticket of results.unacknowledged) this.watch(ticket);
     if (results.endsUnacknowledged) this.#unacknowledged = "received";
+  }
+
+  #addWaiter(ticket: string, waiter: object = untilOutcome): void {
+    const waiters = this.#watched.get(ticket);
+    if (waiters === undefined) this.#watched.set(ticket, [waiter]);
+    else if (!waiters.includes(waiter)) waiters.push(waiter);
   }
 
   #remove({ call, message }: PendingAdd): void {
@@ -272,7 +322,14 @@ export class Forwarder {
 }
 
 function nothingUnsent(): Unsent {
-  return { adds: [], abandoned: [], watched: [], acknowledged: [], wantsUnacknowledged: false };
+  return {
+    adds: [],
+    abandoned: [],
+    watched: [],
+    unwatched: [],
+    acknowledged: [],
+    wantsUnacknowledged: false,
+  };
 }
 
 function timedOut({ ticket }: ForwardedAdd): WorkRefusal {
@@ -295,7 +352,8 @@ function replyOf({ ticket, state: name, refusal }: AddResult, pending: PendingAd
   }
   const state = itemStates.find((it) => it === name) ?? "ready";
   // A repeat after a failover finds the item that this very add created.
-  return { kind: "added", ticket, sequence: 0, state, created: ticket === pending.message.ticket };
+  const created = ticket === pending.message.ticket;
+  return { kind: "added", ticket, sequence: 0, state, created, waiter: pending.waiter };
 }
 
 function refusalOf(refusal: AddRefusal): WorkRefusal {

@@ -29,7 +29,9 @@ export type QueuePodInput =
   /** The named producer has handled this outcome. It may be lost in a failover. */
   | { readonly type: "acknowledgeTicket"; readonly ticket: string }
   /** Awaits the outcome of an item of a replicated queue, so that `addedItemEnded` follows. */
-  | { readonly type: "watchTicket"; readonly ticket: string }
+  | { readonly type: "watchTicket"; readonly ticket: string; readonly waiter?: object }
+  /** This waiter has left. The watch ends with its last one. */
+  | { readonly type: "unwatchTicket"; readonly ticket: string; readonly waiter: object }
   /** Also awaits the unacknowledged outcomes that earlier incarnations of this pod awaited. */
   | { readonly type: "watchUnacknowledged" }
   /** At any other pod than the primary, a channel is closed and a call is refused. */

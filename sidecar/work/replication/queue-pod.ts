@@ -277,6 +277,11 @@ export class QueuePod {
     return this.#forwarder.awaits(ticket);
   }
 
+  /** Awaits an outcome. It may be called between two ticks, and takes effect in the next. */
+  watch(ticket: string, waiter?: object): void {
+    this.#forwarder.watch(ticket, waiter);
+  }
+
   /** Whether this pod, or an earlier one on its disk, has the id. */
   isOrSucceeds(nodeId: NodeId): boolean {
     return nodeId === this.#components.self.nodeId || this.#log?.wasUsedBy(nodeId) === true;
@@ -328,7 +333,10 @@ export class QueuePod {
         this.#forwarder.acknowledge(input.ticket);
         return;
       case "watchTicket":
-        this.#forwarder.watch(input.ticket);
+        this.watch(input.ticket, input.waiter);
+        return;
+      case "unwatchTicket":
+        this.#forwarder.unwatch(input.ticket, input.waiter);
         return;
       case "watchUnacknowledged":
         this.#forwarder.watchUnacknowledged();

@@ -37,7 +37,7 @@ export function withoutStandbys(
     acknowledge: (demand, ticket) => {
       if (!isStandby(demand)) service.acknowledge(demand, ticket);
     },
-    watch: (ticket) => !isStandby(demandOf(ticket)) && service.watch(ticket),
+    watch: (ticket, waiter) => !isStandby(demandOf(ticket)) && service.watch(ticket, waiter),
     item: (ticket) => byName(demandOf(ticket)) ?? service.item(ticket),
     explain: (ticket) => byName(demandOf(ticket)) ?? service.explain(ticket),
     waitForItem: (...args) => byName(demandOf(args[0])) ?? service.waitForItem(...args),

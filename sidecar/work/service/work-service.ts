@@ -153,7 +153,12 @@ export interface ProducerService {
    * Makes `subscribeOutcomes` at this pod report the outcome of this unfinished item.
    * @returns false if it cannot, because the item is in the own queue of another pod.
    */
-  watch(ticket: string): boolean;
+  watch(ticket: string, waiter: object): boolean;
+  /**
+   * The waiter of an `add` or a `watch` must call this if it leaves before the outcome. The watch
+   * ends with its last waiter. Idempotent.
+   */
+  unwatch(ticket: string, waiter: object): void;
   /** Whether the Demand has `overflow: Wait`. */
   addsMayWait(demand: string): boolean;
   /**

@@ -126,8 +126,13 @@ export class WindowPod {
   }
 
   /** Awaits an outcome. It may be called between two ticks, and takes effect in the next. */
-  watch(ticket: string): void {
-    this.#forwarder.watch(ticket);
+  watch(ticket: string, waiter?: object): void {
+    this.#forwarder.watch(ticket, waiter);
+  }
+
+  /** Removes a waiter from all watches. It may be called between two ticks too. */
+  unwatchAll(waiter: object): void {
+    this.#forwarder.unwatchAll(waiter);
   }
 
   /** The operator grants no terms here, but it tells workers which pod is the primary. */
@@ -152,7 +157,9 @@ export class WindowPod {
       case "leave":
         return this.#window?.visits.leave(input.visit);
       case "watchTicket":
-        return this.watch(input.ticket);
+        return this.watch(input.ticket, input.waiter);
+      case "unwatchTicket":
+        return this.#forwarder.unwatch(input.ticket, input.waiter);
       case "podConnected":
       case "podDisconnected":
         return this.#connectionChanged(input, nowMs);

@@ -84,11 +84,12 @@ function isValidCharge(charge: Charge | undefined): boolean {
   return [charge.heapBytes, charge.totalBytes, charge.endedBytes].every(isCounter);
 }
 
-function isValidForward({ round, adds, watched }: Forward): boolean {
+function isValidForward({ round, adds, watched, unwatched }: Forward): boolean {
   return (
     isCounter(round) &&
     adds.every(({ number, ticket }) => isCounter(number) && isTicket(ticket)) &&
-    watched.every(isTicket)
+    watched.every(isTicket) &&
+    unwatched.every(isTicket)
   );
 }
 

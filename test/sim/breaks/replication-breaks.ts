@@ -180,7 +180,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     checker: "outcome",
     firstSeed: 3,
     file: `${folder}forwarder.ts`,
-    from: "watched: [...this.#watched.values()]",
+    from: "watched: [...this.#watched.keys()]",
     to: "watched: []",
   },
   {

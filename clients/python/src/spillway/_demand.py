@@ -90,7 +90,7 @@ class Ticket(_Ticket[Result]):
         Raises:
             WorkerError: The worker rejected the item, or its last attempt failed.
             SpillwayError: For example `CANCELLED`, `DEADLINE_EXCEEDED` or `QUEUE_LOST`. It is
-                `OUTCOME_DROPPED` if the first wait began after the Demand's `retention`.
+                `OUTCOME_DROPPED` if the wait began after the Demand's `retention`.
             TimeoutError: The item continues, and you can wait again.
         """
         return self.outcome(timeout).result()
@@ -430,6 +430,7 @@ class Demand(_Demand[Request, Result]):
         _check_timeout(timeout)
         began_at, options["watch"] = time.monotonic(), True
         with self._adding(request, options) as (producer, entry):
+            entry.is_promised = False
             if not producer.wait(entry, entry.is_answered, timeout):
                 raise TimeoutError(f"The queue has not accepted the item within {timeout} s.")
         left = timeout and max(0, began_at + timeout - time.monotonic())
@@ -636,7 +637,10 @@ class AsyncDemand(_Demand[Request, Result]):
     async def add_and_wait(self, request: Request, **options: Unpack[AddOptions]) -> Result:
         """Adds an item and returns its result. Limit the call with `asyncio.timeout`."""
         options["watch"] = True
-        return await (await self.add(request, **options)).result()
+        with self._adding(request, options) as (producer, entry):
+            entry.is_promised = False
+            await producer.wait_async(entry, entry.is_answered)
+        return await AsyncTicket(self, producer, entry.ticket, entry).result()
 
     async def add_many(
         self,

@@ -3,7 +3,8 @@
 An entry waits in the backlog until the window has space, and is pending until the sidecar responds.
 Then the producer forgets it, unless it is watched: such an entry stays until its outcome arrives.
 An add is watched only if the program wants its outcome. A later wait for a ticket makes an entry
-that is sent as `watch`, and all waits for that ticket share it.
+that is sent as `watch`, and all waits for that ticket share it. Soon after its last wait was given
+up, an entry is dropped with an `unwatch`, unless `on_outcome` or the option `watch` needs it.
 
 When the stream ends, every entry returns to the backlog. One with a ticket is then sent as `watch`.
 A pending one is sent again as a repeat, which the queue recognises by the producer's id and the
@@ -37,6 +38,8 @@ from spillway.app.v1.refusal_pb2 import Refusal
 
 UNREACHABLE_LIMIT_SECONDS = 60.0
 _PATIENCE_SECONDS = 5
+_LINGER_SECONDS = 0.5
+"""A watch outlasts its last wait by this time, so that polling with `timeout=0` gets an outcome."""
 _MAX_PENDING_CALLS = 32
 _CALL_SECONDS = 20.0
 """A sidecar gives up on an absent queue before this time."""
@@ -66,6 +69,9 @@ class Entry:
         self.is_watched = add is None or not add.without_outcome
         # A close waits for a wanted outcome. One whose last wait was given up is not wanted.
         self.is_wanted = self.is_watched
+        # The option `watch` promises the outcome to a ticket, whether or not anybody waits.
+        self.is_promised = add is not None and self.is_watched
+        self.is_dropped = False
         self.goes_to_handler = self.is_abandoned = False
         # Only a test environment needs the options as they were given.
         self.options = options
@@ -137,6 +143,8 @@ class Producer(Stream):
         self._last_number = 0
         self._entries: dict[int, Entry] = {}
         self._watched_by_ticket: dict[str, Entry] = {}
+        # When a wait for each of these entries was last given up.
+        self._left_at: dict[Entry, float] = {}
         self._settled = threading.Condition(self.lock)
         self._unanswered: OrderedDict[int, Entry] = OrderedDict()
         self._backlog: deque[Entry] = deque()
@@ -176,12 +184,7 @@ class Producer(Stream):
             if (entry := self._watched_by_ticket.get(ticket)) is None:
                 entry = Entry(None)
                 entry.ticket = ticket
-                if self._is_closed:
-                    entry.end = closed_error()
-                else:
-                    self._register(entry)
-                    self._watched_by_ticket[ticket] = entry
-                    self._backlog.appendleft(entry)
+                self._begin_watch(entry)
             return entry
 
     def call(self, call: Call) -> None:
@@ -201,6 +204,8 @@ class Producer(Stream):
         with self.lock:
             # The last goes first, so that an unsent add does not take a cancelled item's space.
             for entry in reversed(entries):
+                entry.is_promised = False
+                self._leave(entry)
                 if entry.has_ended() or (entry.was_sent and entry.may_be_shared):
                     continue
                 entry.is_abandoned = True
@@ -214,6 +219,8 @@ class Producer(Stream):
         """Blocks until the entry's next step, unless `is_done`. Returns False after `timeout`."""
         changed = threading.Event()
         with self.lock:
+            if entry.is_dropped:
+                self._begin_watch(entry)
             if is_done():
                 return True
             entry.waiters.append(changed)
@@ -225,6 +232,8 @@ class Producer(Stream):
     async def wait_async(self, entry: Entry, is_done: Callable[[], bool]) -> None:
         """Waits for the entry's next step, unless `is_done`."""
         with self.lock:
+            if entry.is_dropped:
+                self._begin_watch(entry)
             if is_done():
                 return
             self._loop = asyncio.get_running_loop()
@@ -287,6 +296,38 @@ class Producer(Stream):
         self._entries[entry.number] = entry
         self._sendable.notify()
         return entry.number
+
+    def _begin_watch(self, entry: Entry) -> None:
+        """The entry is new, or was dropped between `watch` and the wait that follows it."""
+        entry.is_dropped = False
+        if self._is_closed:
+            entry.end = closed_error()
+        else:
+            self._register(entry)
+            self._watched_by_ticket[entry.ticket] = entry
+            self._backlog.appendleft(entry)
+
+    def _leave(self, entry: Entry) -> None:
+        if not (entry.is_promised or entry.goes_to_handler):
+            self._left_at[entry] = time.monotonic()
+
+    def _drop_left_watches(self, now: float) -> None:
+        due = [
+            entry
+            for entry, left_at in self._left_at.items()
+            if entry.is_answered() and now - left_at >= _LINGER_SECONDS
+        ]
+        for entry in due:
+            del self._left_at[entry]
+            if entry.waiters or self._entries.pop(entry.number, None) is None:
+                continue
+            entry.is_dropped = True
+            self._watched_by_ticket.pop(entry.ticket, None)
+            watch = pb.Watch(number=entry.number, ticket=entry.ticket)
+            self._send(pb.ProduceRequest(commands=[pb.ProduceCommand(unwatch=watch)]))
+        if due:
+            self._backlog = deque(it for it in self._backlog if not it.is_dropped)
+            self._settled.notify_all()
 
     def _fill(self) -> bool:
         while self._unsent_calls and len(self._sent_calls) < _MAX_PENDING_CALLS:
@@ -427,7 +468,7 @@ class Producer(Stream):
                 self._send(pb.ProduceRequest(commands=[{"acknowledge": outcome.ticket}]))
 
     def _watch_adds(self) -> None:
-        """Gives up adds that cannot reach the sidecar, and warns of those that wait for long."""
+        """Gives up adds that cannot reach the sidecar, warns of slow ones, and ends watches."""
         warn_at = 0.0
         while not self._stopping.wait(0.5) and not self.is_inherited():
             if self._owner() is None:
@@ -439,6 +480,7 @@ class Producer(Stream):
                     if now - since >= UNREACHABLE_LIMIT_SECONDS:
                         self._give_up(entry, self._unreachable_error(entry))
                 self._fail_calls(Call.timeout_error)
+                self._drop_left_watches(now)
                 oldest = next(iter(self._unanswered.values()), None)
                 reason = self._down_reason
                 if self._is_open:
@@ -500,6 +542,7 @@ class Producer(Stream):
         with self.lock, suppress(ValueError):
             entry.waiters.remove(waiter)
             entry.is_wanted = entry.goes_to_handler
+            self._leave(entry)
             self._settled.notify_all()
 
 

@@ -32,11 +32,16 @@ export interface OpenTicketsComponents {
   readonly onOutcome: (number: bigint, ticket: string, found: Result<ItemInfo>) => void;
 }
 
+/** One add or watch that awaits an outcome. */
+export interface Waiter {
+  readonly number: bigint;
+}
+
 /** The tickets of one stream that have no outcome yet. */
 export class OpenTickets {
   readonly #components: OpenTicketsComponents;
-  /** The producer's numbers for each ticket. Adds with one idempotency key share a ticket. */
-  readonly #numbers = new Map<string, bigint[]>();
+  /** The waiters of each ticket. Adds with one idempotency key share a ticket. */
+  readonly #waiters = new Map<string, Waiter[]>();
   /** Outcomes of this tick without a number. The response to their add may be about to arrive. */
   readonly #unmatched = new Map<string, OutcomeEvent>();
   readonly #toLookUp = new Set<string>();
@@ -53,7 +58,7 @@ export class OpenTickets {
   }
 
   get size(): number {
-    return this.#numbers.size;
+    return this.#waiters.size;
   }
 
   /**
@@ -79,10 +84,10 @@ export class OpenTickets {
   }
 
   /** @param mayHaveEnded false if the item is known to be open, and in this pod's queue. */
-  add(number: bigint, ticket: string, mayHaveEnded: boolean): void {
-    const numbers = this.#numbers.get(ticket);
-    if (numbers === undefined) this.#numbers.set(ticket, [number]);
-    else numbers.push(number);
+  add(waiter: Waiter, ticket: string, mayHaveEnded: boolean): void {
+    const waiters = this.#waiters.get(ticket);
+    if (waiters === undefined) this.#waiters.set(ticket, [waiter]);
+    else waiters.push(waiter);
     const early = this.#unmatched.size > 0 ? this.#unmatched.get(ticket) : undefined;
     if (early !== undefined) this.#unmatched.delete(ticket);
     if (early === undefined && !mayHaveEnded) return;
@@ -91,12 +96,23 @@ export class OpenTickets {
     else this.#onEvent(early);
   }
 
+  /** The program no longer awaits this outcome. It may have been sent already. */
+  remove(number: bigint, ticket: string): void {
+    const waiters = this.#waiters.get(ticket) ?? [];
+    const waiter = waiters.find((it) => it.number === number);
+    if (waiter === undefined) return;
+    waiters.splice(waiters.indexOf(waiter), 1);
+    this.#components.work.unwatch(ticket, waiter);
+    if (waiters.length > 0) return;
+    for (const tickets of [this.#waiters, this.#toLookUp, this.#toCancel]) tickets.delete(ticket);
+  }
+
   /** Cancels an item. For a ticket of this stream, it retries while the queue is unreachable. */
   async cancel(ticket: string): Promise<void> {
     const cancelled = await this.#components.work.cancel(ticket);
     const isDelivered =
       cancelled.ok || cancelled.refusal.code === "ALREADY_ENDED" || isFinal(cancelled.refusal);
-    if (isDelivered || !this.#numbers.has(ticket)) return;
+    if (isDelivered || !this.#waiters.has(ticket)) return;
     this.#toCancel.add(ticket);
     this.#pollLater(ticket);
   }
@@ -107,19 +123,22 @@ export class OpenTickets {
     for (const ticket of this.#toLookUp) {
       if (this.#lookups >= maxLookups || this.#components.stream.isFull) return;
       this.#toLookUp.delete(ticket);
-      if (this.#numbers.has(ticket)) void this.#lookUp(ticket);
+      if (this.#waiters.has(ticket)) void this.#lookUp(ticket);
     }
   }
 
   close(): void {
     this.#unsubscribe?.();
     this.#cancelPoll?.();
-    for (const tickets of [this.#numbers, this.#unmatched, this.#toLookUp]) tickets.clear();
+    for (const [ticket, waiters] of this.#waiters) {
+      for (const waiter of waiters) this.#components.work.unwatch(ticket, waiter);
+    }
+    for (const tickets of [this.#waiters, this.#unmatched, this.#toLookUp]) tickets.clear();
   }
 
   #onEvent(event: OutcomeEvent): void {
     const { item } = event;
-    if (!this.#numbers.has(item.ticket)) {
+    if (!this.#waiters.has(item.ticket)) {
       if (this.#unmatched.size === 0) setImmediate(() => this.#watchUnmatched());
       this.#unmatched.set(item.ticket, event);
     } else if (this.#components.stream.isFull && !slowsWorkers(event)) {
@@ -131,12 +150,13 @@ export class OpenTickets {
     const events = [...this.#unmatched.values()];
     this.#unmatched.clear();
     for (const { item, submitter } of events) {
-      if (submitter !== undefined && submitter === this.#name) this.add(0n, item.ticket, true);
+      if (submitter !== undefined && submitter === this.#name)
+        this.add({ number: 0n }, item.ticket, true);
     }
   }
 
   #lookUpAll(): void {
-    for (const ticket of this.#numbers.keys()) this.#toLookUp.add(ticket);
+    for (const ticket of this.#waiters.keys()) this.#toLookUp.add(ticket);
     this.resume();
   }
 
@@ -148,8 +168,9 @@ export class OpenTickets {
     this.#lookups -= 1;
     if (found.ok ? found.value.outcome !== undefined : isFinal(found.refusal)) {
       this.#report(ticket, found);
-    } else if (this.#numbers.has(ticket) && !(found.ok && work.watch(ticket))) {
-      this.#pollLater(ticket);
+    } else {
+      const waiters = this.#waiters.get(ticket) ?? [];
+      if (!waiters.every((it) => found.ok && work.watch(ticket, it))) this.#pollLater(ticket);
     }
     this.resume();
   }
@@ -165,10 +186,10 @@ export class OpenTickets {
   }
 
   #report(ticket: string, found: Result<ItemInfo>): void {
-    const numbers = this.#numbers.get(ticket) ?? [];
-    this.#numbers.delete(ticket);
+    const waiters = this.#waiters.get(ticket) ?? [];
+    this.#waiters.delete(ticket);
     if (this.#toCancel.size > 0) this.#toCancel.delete(ticket);
-    for (const number of numbers) this.#components.onOutcome(number, ticket, found);
+    for (const { number } of waiters) this.#components.onOutcome(number, ticket, found);
   }
 }
 

@@ -3,9 +3,9 @@
  * outcomes. work.proto describes the protocol as a client sees it.
  *
  * **States.** An add is *pending* from its arrival until its `added` or `refused` has been sent.
- * After `added` its ticket is *open*, until the outcome is queued (open-tickets.ts). The ticket of
- * an add `without_outcome` is forgotten at once. After a half-close, the stream ends when no add or
- * call is pending and no ticket is open.
+ * After `added` its ticket is *open*, until the outcome is queued or the program sends `unwatch`
+ * (open-tickets.ts). The ticket of an add `without_outcome` is forgotten at once. After a
+ * half-close, the stream ends when no add or call is pending and no ticket is open.
  *
  * **Flow control.** A window limits the pending adds, so the sidecar can always read: a full queue
  * holds up adds, but never a `cancel` behind them. The window also limits how much the sidecar
@@ -50,7 +50,7 @@ import type { AddOptions, ItemInfo, WorkService } from "../../service/work-servi
 import { optionsOfAdd } from "../../queue/item-validation.ts";
 import { resultOf } from "../../service/item-pages.ts";
 import { smallResultBytes } from "../../host/worker-backpressure.ts";
-import { OpenTickets } from "./open-tickets.ts";
+import { OpenTickets, type Waiter } from "./open-tickets.ts";
 import { outcomeBytes, outcomeOf, ProducerCalls } from "./producer-calls.ts";
 import { ProgramContract } from "./program-contract.ts";
 
@@ -141,6 +141,9 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
         const tooLong = ticket.length > apiLimits.tokenLength ? invalidTicket : undefined;
         return tooLong ?? this.#takeCredit(number, 0) ?? this.#watch(number, ticket);
       }
+      case "unwatch":
+        this.#tickets.remove(kind.value.number, kind.value.ticket);
+        return undefined;
       case "cancel":
         // The item's outcome shows whether the cancel came in time.
         void this.#tickets.cancel(kind.value);
@@ -214,6 +217,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   #add(add: Add): undefined {
     const { work } = this.#context;
     const { number, repeat, withoutOutcome } = add;
+    const waiter = withoutOutcome ? undefined : { number };
     const sizeBytes = add.request.length;
     const contract = this.#contract.current();
     const request = contract.ok ? this.#contract.accept(contract.value, add.request) : contract;
@@ -222,16 +226,17 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
       repeat || work.addsMayWait(this.#open.demand) ? new AbortController() : undefined;
     if (waiting !== undefined) this.#waiting.add(waiting);
     const added = request.ok
-      ? work.add(this.#open.demand, request.value, this.#optionsOf(add), waiting?.signal)
+      ? work.add(this.#open.demand, request.value, this.#optionsOf(add, waiter), waiting?.signal)
       : Promise.resolve(request);
     void added.then((result) => {
       if (waiting !== undefined) this.#waiting.delete(waiting);
       this.#window.releaseBytes(sizeBytes);
-      if (this.#isClosed) return;
-      if (result.ok) {
+      if (this.#isClosed) {
+        if (result.ok && waiter) work.unwatch(result.value.ticket, waiter);
+      } else if (result.ok) {
         const { ticket, state } = result.value;
         this.#sendAdded(number, ticket);
-        if (!withoutOutcome) this.#tickets.add(number, ticket, repeat || !openStates.has(state));
+        if (waiter) this.#tickets.add(waiter, ticket, repeat || !openStates.has(state));
       } else {
         this.#send({
           case: "refused",
@@ -246,12 +251,13 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     return undefined;
   }
 
-  #optionsOf(add: Add): AddOptions {
+  #optionsOf(add: Add, waiter: Waiter | undefined): AddOptions {
     const { producerId, name } = this.#open;
     // A spread would double the cost of this function.
     return Object.assign(optionsOfAdd(add), {
       submitter: name || undefined,
       withoutOutcome: add.withoutOutcome,
+      waiter,
       origin:
         producerId === ""
           ? undefined
@@ -271,7 +277,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   #watch(number: bigint, ticket: string): undefined {
     this.#sendAdded(number, ticket);
     const foreign = this.#calls.refuseForeign(ticket);
-    if (foreign === undefined) this.#tickets.add(number, ticket, true);
+    if (foreign === undefined) this.#tickets.add({ number }, ticket, true);
     else this.#sendOutcome(number, ticket, foreign);
     return undefined;
   }

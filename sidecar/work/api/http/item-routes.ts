@@ -138,10 +138,11 @@ export function addRoute(
       // The wait may last minutes, and the body need not stay in memory for it.
       request.body = undefined;
       const waits = untilClientGone(reply);
-      const withoutOutcome = wait.value === undefined;
+      const waiter = wait.value === undefined ? undefined : {};
+      const watch = { waiter, withoutOutcome: waiter === undefined };
       await afterOtherRequests();
       const added = await addWithTimeout(context, request.socket, waits, (signal) =>
-        context.node.work.add(demand, payload.value, { ...options.value, withoutOutcome }, signal),
+        context.node.work.add(demand, payload.value, { ...options.value, ...watch }, signal),
       );
       if (!added.ok) return sendProblem(reply, added.refusal);
       const { ticket, state } = added.value;
@@ -155,6 +156,7 @@ export function addRoute(
           }
           return sendItem(context, request, reply, shown(item.value));
         }
+        if (waiter !== undefined) context.node.work.unwatch(ticket, waiter);
       }
       return reply.code(202).send({ ticket, state });
     },

@@ -172,16 +172,71 @@ describe("an outcome", () => {
     expect(await errors).toMatchObject([{ ...error, details: [1] }, { code: "CANCELLED" }]);
   });
 
-  test("has one watch, however often its wait is given up", async () => {
+  test("has one watch, which ends with its last wait and can begin again", async () => {
     const { demand, link } = open();
-    for (let round = 0; round < 3; round++) {
-      const waiting = new AbortController();
-      const wait = demand.result("t", { signal: waiting.signal });
-      waiting.abort("enough");
-      await expect(wait).rejects.toBe("enough");
-    }
-    await demand.close();
-    expect(link.watched).toEqual(["t"]);
+    const [first, last] = [new AbortController(), new AbortController()];
+    const waits = Promise.allSettled(
+      [first, last].map(({ signal }) => demand.result("t", { signal })),
+    );
+    await tick();
+    first.abort("enough");
+    await tick();
+    expect([link.watched, link.unwatched]).toEqual([["t"], []]);
+    last.abort("enough");
+    const again = demand.result("t");
+    await tick();
+    expect(link.unwatched).toEqual(["t"]);
+    link.sendOutcome("t", result);
+    expect([await again, ...(await waits)]).toMatchObject([
+      7,
+      { reason: "enough" },
+      { reason: "enough" },
+    ]);
+  });
+
+  test("that addAndWait gives up leaves nothing behind, even if the add was pending", async () => {
+    const { demand, link, reconnect } = open();
+    link.autoAccept = false;
+    const giveUp = async (waiting = new AbortController()) => {
+      const { signal } = waiting;
+      const waits = ["a", "b"].map((key) => demand.addAndWait(1, { signal, idempotencyKey: key }));
+      await tick();
+      link.accept(1n);
+      waiting.abort();
+      await Promise.allSettled(waits);
+      return new WeakRef(signal);
+    };
+    const signal = await giveUp();
+    link.accept(2n);
+    await tick();
+    await reconnect();
+    collectGarbage();
+    expect(signal.deref()).toBeUndefined();
+    expect([link.watched, link.unwatched]).toEqual([[], ["ticket-1", "ticket-2"]]);
+  });
+
+  test("that addAndWait gives up still reaches the handler", async () => {
+    const { demand, link } = open();
+    const [handler, waiting] = [vi.fn(), new AbortController()];
+    const wait = demand.handler(handler).addAndWait(1, { signal: waiting.signal });
+    await tick();
+    waiting.abort("enough");
+    await expect(wait).rejects.toBe("enough");
+    link.sendOutcome("ticket-1", result);
+    await tick();
+    expect(handler).toHaveBeenCalledOnce();
+  });
+
+  test("is no longer watched when its Demand closes, though another keeps the stream", async () => {
+    const { host, link } = open();
+    const other = host.run(() => new Demand("mail"));
+    link.autoAccept = false;
+    const waits = Promise.allSettled([other.addAndWait(1), other.result("t")]);
+    await tick();
+    await Promise.all([waits, other.close(), vi.advanceTimersByTimeAsync(25_000)]);
+    link.accept(1n);
+    await tick();
+    expect(link.unwatched).toEqual(["t", "ticket-1"]);
   });
 
   test("is not held up by adds that wait for a full queue", async () => {

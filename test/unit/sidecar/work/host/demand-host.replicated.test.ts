@@ -89,11 +89,24 @@ describe("an outcome", () => {
     const feed = pods.feed(adder);
     const add = (submitter?: string) => pods.add(adder, { withoutOutcome: true, submitter });
     const [_unwanted, ...wanted] = [await add(), await add(), await add("billing")];
-    adder.work.watch(wanted[0]);
+    adder.work.watch(wanted[0], {});
     pods.feed(adder, { watchesAll: true });
     const last = await add();
     for (let count = 0; count < 4; count++) await pods.work();
     expect(feed.map(({ item }) => item.ticket)).toEqual([...wanted, last]);
+  });
+
+  test("whose caller has left comes only for a name or for a wait that still runs", async () => {
+    const pods = await ReplicatedPods.start();
+    const adder = pods.role("forwarder");
+    const [feed, waiter] = [pods.feed(adder), {}];
+    const add = (submitter?: string) => pods.add(adder, { waiter, submitter });
+    const [timedOut, awaited, named] = [await add(), await add(), await add("billing")];
+    void adder.work.waitForItem(awaited, 300_000);
+    await pods.value(adder.work.waitForItem(timedOut, 100));
+    for (const ticket of [timedOut, awaited, named]) adder.work.unwatch(ticket, waiter);
+    for (let count = 0; count < 3; count++) await pods.work();
+    expect(feed.map(({ item }) => item.ticket)).toEqual([awaited, named]);
   });
 
   test("of a redriven item also goes to the pod that added it", async () => {

@@ -43,7 +43,7 @@ const onlyIn: Readonly<Record<string, readonly ItemState[]>> = {
   startedAtMs: ["done"],
 };
 
-type AllOptions = Required<Omit<AddOptions, "withoutOutcome">>;
+type AllOptions = Required<Omit<AddOptions, "withoutOutcome" | "waiter">>;
 
 const key = fc.string({ minLength: 1, maxLength: 4 });
 const addOptions: { [Name in keyof AllOptions]: fc.Arbitrary<AllOptions[Name]> } = {

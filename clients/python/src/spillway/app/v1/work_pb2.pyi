@@ -40,20 +40,22 @@ class ProduceRequest(_message.Message):
     def __init__(self, commands: _Optional[_Iterable[_Union[ProduceCommand, _Mapping]]] = ...) -> None: ...
 
 class ProduceCommand(_message.Message):
-    __slots__ = ("open", "add", "watch", "cancel", "acknowledge", "call")
+    __slots__ = ("open", "add", "watch", "cancel", "acknowledge", "call", "unwatch")
     OPEN_FIELD_NUMBER: _ClassVar[int]
     ADD_FIELD_NUMBER: _ClassVar[int]
     WATCH_FIELD_NUMBER: _ClassVar[int]
     CANCEL_FIELD_NUMBER: _ClassVar[int]
     ACKNOWLEDGE_FIELD_NUMBER: _ClassVar[int]
     CALL_FIELD_NUMBER: _ClassVar[int]
+    UNWATCH_FIELD_NUMBER: _ClassVar[int]
     open: OpenProducer
     add: Add
     watch: Watch
     cancel: str
     acknowledge: str
     call: Call
-    def __init__(self, open: _Optional[_Union[OpenProducer, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., cancel: _Optional[str] = ..., acknowledge: _Optional[str] = ..., call: _Optional[_Union[Call, _Mapping]] = ...) -> None: ...
+    unwatch: Watch
+    def __init__(self, open: _Optional[_Union[OpenProducer, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., cancel: _Optional[str] = ..., acknowledge: _Optional[str] = ..., call: _Optional[_Union[Call, _Mapping]] = ..., unwatch: _Optional[_Union[Watch, _Mapping]] = ...) -> None: ...
 
 class OpenProducer(_message.Message):
     __slots__ = ("demand", "contract", "producer_id", "name")

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
 import { eventually } from "../../../../../support/eventually.ts";
 
@@ -54,10 +54,13 @@ describe("POST items", () => {
     expect((await add(fixture, { headers, body: Buffer.alloc(0) })).statusCode).toBe(202);
   });
 
-  test("asks for the outcome if the caller waits for it", async () => {
+  test("asks for the outcome for as long as the caller waits for it", async () => {
     const fixture = await apiFixture();
+    const unwatch = vi.spyOn(fixture.node.work, "unwatch");
     await add(fixture, { headers: { prefer: "wait=0" } });
-    expect(fixture.node.optionsOf("t1")).toEqual({ withoutOutcome: false });
+    expect(fixture.node.optionsOf("t1")).toEqual({ withoutOutcome: false, waiter: {} });
+    expect(unwatch).toHaveBeenCalledExactlyOnceWith("t1", {});
+    expect(unwatch.mock.lastCall?.[1]).toBe(fixture.node.optionsOf("t1")?.waiter);
   });
 
   test("passes every option header to the node", async () => {

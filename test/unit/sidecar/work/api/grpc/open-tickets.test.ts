@@ -14,7 +14,11 @@ test("a watch ends with QUEUE_AWAY after a minute without the ticket's issuer", 
   const onOutcome = vi.fn();
   const stream = { isFull: false, end: () => undefined };
   const work = createWorkService(other.node);
-  new OpenTickets({ work, timers: cluster.time, stream, onOutcome }).add(1n, ticket, true);
+  new OpenTickets({ work, timers: cluster.time, stream, onOutcome }).add(
+    { number: 1n },
+    ticket,
+    true,
+  );
   await cluster.time.elapse(5_000);
   await issuer.kill();
   await cluster.time.elapse(59_000);

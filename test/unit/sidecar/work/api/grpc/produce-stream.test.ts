@@ -8,6 +8,7 @@ import {
 import { produceHandler } from "../../../../../../sidecar/work/api/grpc/produce-stream.ts";
 import { createWorkService } from "../../../../../../sidecar/work/node.ts";
 import { introducePeers, NodeCluster } from "../../../../../support/node-cluster.ts";
+import { ReplicatedPods } from "../../../../../support/replicated-pods.ts";
 
 type CallKind = MessageInitShape<typeof CallSchema>["kind"];
 
@@ -76,4 +77,39 @@ test("an invalid call is refused, and the stream goes on", async () => {
   const refused = { kind: { case: "refusal", value: { code: "INVALID_ARGUMENT" } } };
   for (const kind of calls) expect(await call(kind)).toMatchObject(refused);
   expect(stream.end).not.toHaveBeenCalled();
+});
+
+test("a watch ends with `unwatch` or with its stream, unless another waiter is left", async () => {
+  const pods = await ReplicatedPods.start();
+  const [pod, timers] = [pods.role("forwarder"), pods.cluster.time];
+  const feed = pods.feed(pod);
+  const open = () => {
+    const [tickets, outcomes]: [string[], string[]] = [[], []];
+    const onEvent = ({ kind }: ProduceEvent): void => {
+      if (kind.case === "added") tickets.push(kind.value.ticket);
+      if (kind.case === "outcome") outcomes.push(kind.value.ticket);
+    };
+    const stream = { isFull: false, send: onEvent, end: vi.fn() };
+    const handler = produceHandler(stream, { work: pod.work, timers, names: new Map() });
+    const send = (kind: MessageInitShape<typeof ProduceCommandSchema>["kind"]) =>
+      handler.onCommands([create(ProduceCommandSchema, { kind })]);
+    send({ case: "open", value: { demand: "echo" } });
+    return { handler, send, tickets, outcomes };
+  };
+  const [staying, closing] = [open(), open()];
+  for (const number of [1n, 2n]) staying.send({ case: "add", value: { number } });
+  await timers.elapse(100);
+  const [left = "", shared = ""] = staying.tickets;
+  staying.send({ case: "watch", value: { number: 3n, ticket: shared } });
+  closing.send({ case: "watch", value: { number: 1n, ticket: shared } });
+  closing.send({ case: "add", value: { number: 2n } });
+  await timers.elapse(100);
+  staying.send({ case: "unwatch", value: { number: 1n, ticket: left } });
+  staying.send({ case: "unwatch", value: { number: 2n, ticket: shared } });
+  // This add is still pending when its stream closes.
+  closing.send({ case: "add", value: { number: 3n } });
+  closing.handler.onClose([]);
+  await timers.elapse(100);
+  for (let count = 0; count < 4; count++) await pods.work();
+  expect([feed.map(({ item }) => item.ticket), staying.outcomes]).toEqual([[shared], [shared]]);
 });

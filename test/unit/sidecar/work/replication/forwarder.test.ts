@@ -1,0 +1,68 @@
+/** The watches of the pod `b` at the primary `a`. */
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import type { QueuePodInput } from "../../../../../sidecar/work/replication/pod-events.ts";
+import { PodsRig } from "./pods-rig.ts";
+
+function rigWithItem() {
+  const rig = new PodsRig();
+  const reply = rig.add("c", { idempotencyKey: "key", withoutOutcome: true })();
+  if (reply?.kind !== "added") throw new Error("the add was refused");
+  const { ticket } = reply;
+  /** Ends the item. @returns whether the primary has sent its outcome to any pod. */
+  const end = (): boolean => {
+    const sequence = rig.queue.sequenceOfForeign(ticket) ?? 0;
+    rig.give("a", { type: "cancel", call: 1_000, sequence });
+    return rig
+      .all("sendToPod")
+      .some(({ message: { kind } }) => kind.case === "results" && kind.value.ended.length > 0);
+  };
+  return { rig, ticket, end };
+}
+
+const steps = fc.constantFrom("add", "watch", "leave", "tick", "deliver", "reconnect");
+
+test("an outcome is sent if and only if a waiter is left, however they came and went", () => {
+  const property = fc.property(
+    fc.array(steps, { maxLength: 16, size: "max" }),
+    fc.constantFrom("a", "b"),
+    (plan, slowPod) => {
+      const { rig, ticket, end } = rigWithItem();
+      const waiters: { call?: number }[] = [];
+      const inputs: QueuePodInput[] = [];
+      for (const step of [...plan, "deliver"]) {
+        rig.isHeld = (_, to) => to === slowPod;
+        if (step === "add" || step === "watch") {
+          const waiter: { call?: number } = {};
+          const add = rig.addInput({ idempotencyKey: "key", waiter });
+          if (step === "add") waiter.call = add.call;
+          waiters.push(waiter);
+          inputs.push(step === "add" ? add : { type: "watchTicket", ticket, waiter });
+        } else if (step === "leave") {
+          const waiter = waiters.shift() ?? {};
+          if (waiter.call !== undefined) inputs.push({ type: "addCancelled", call: waiter.call });
+          inputs.push({ type: "unwatchTicket", ticket, waiter });
+        } else if (step === "reconnect") {
+          rig.give("b", ...inputs.splice(0));
+          rig.release();
+          rig.give("a", { type: "podDisconnected", nodeId: "b" });
+          inputs.push({ type: "podConnected", nodeId: "a" });
+        } else rig.give("b", ...inputs.splice(0));
+        if (step === "deliver") rig.release();
+      }
+      const isAwaited = waiters.length > 0;
+      expect([rig.pod("b").awaits(ticket), end()]).toEqual([isAwaited, isAwaited]);
+      expect(rig.all("addedItemEnded")).toHaveLength(isAwaited ? 1 : 0);
+    },
+  );
+  fc.assert(property, { numRuns: 400 });
+});
+
+test("a new round ends a watch whose end was lost", () => {
+  const { rig, ticket, end } = rigWithItem();
+  const watch = { ticket, waiter: {} };
+  rig.give("b", { type: "watchTicket", ...watch });
+  rig.give("b", { type: "unwatchTicket", ...watch }, { type: "podConnected", nodeId: "a" });
+  rig.add("b");
+  expect(end()).toBe(false);
+});
