@@ -55,7 +55,8 @@ test("an outcome is sent if and only if a waiter is left, however they came and 
       expect(rig.all("addedItemEnded")).toHaveLength(isAwaited ? 1 : 0);
     },
   );
-  fc.assert(property, { numRuns: 400 });
+  // In the example, the end of a watch crosses the response to an add of the same item.
+  fc.assert(property, { numRuns: 400, examples: [[["watch", "add", "tick", "leave"], "b"]] });
 });
 
 test("a new round ends a watch whose end was lost", () => {
