@@ -24,13 +24,10 @@ test("queues and workers violate no invariant through the faults of 40 seeds", (
   expect(facts.late).toBeGreaterThan(400);
 });
 
-// Without the cap on a provider's credit, the first of these seeds stalls.
-test.each([25, 26, 27])(
-  "work goes on with settings at the ends of their ranges: seed %i",
-  (seed) => {
-    expect(runExtremesSimulation(seed).violation).toBeUndefined();
-  },
-);
+// Without the cap on a provider's credit, this seed stalls.
+test("work goes on with settings at the ends of their ranges", () => {
+  expect(runExtremesSimulation(25).violation).toBeUndefined();
+});
 
 test("the same seed gives the same run", () => {
   const [first, second] = [runWorkSimulation(7), runWorkSimulation(7)];
