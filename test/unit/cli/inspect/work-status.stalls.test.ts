@@ -1,4 +1,4 @@
-/** The status of complete nodes on fake time: a queue with ten items, and workers with four slots. */
+/** Complete nodes on fake time: a queue with ten items, and workers with four slots. */
 import { expect, test, vi } from "vitest";
 import { workStatus } from "../../../../cli/inspect/index.ts";
 import { ReleaseCause } from "../../../../proto/gen/spillway/work/v1/work_pb.ts";

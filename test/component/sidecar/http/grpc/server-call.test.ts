@@ -1,4 +1,4 @@
-/** A stream of numbers between the SDK's client and the server. Neither can encode a negative one. */
+/** A stream of numbers between the SDK and the server. Neither can encode a negative one. */
 import { once } from "node:events";
 import { createServer } from "node:http2";
 import { join } from "node:path";
