@@ -23,6 +23,12 @@ import { recordAttempt } from "./target.ts";
 const maxPull = 1_000;
 const maxWaitMs = 300_000;
 
+/**
+ * Only a pull causes credit, and credit needs a round trip and a commit. So a shorter wait is
+ * extended to this, for as long as a queue reports ready items and a slot is free.
+ */
+const graceMs = 1_000;
+
 /** Parks delivered items. `assign` hands them out at the end of the tick. */
 export function handleDeliveries(
   state: CapabilityState,
@@ -56,7 +62,7 @@ function releaseParkedOf(state: CapabilityState, target: Target): void {
   }
 }
 
-/** Hands parked items to waiting pulls. */
+/** Hands parked items to waiting pulls, and ends the extended ones that will get none. */
 export function assign(state: CapabilityState, nowMs: number): void {
   if (state.draining) return;
   while (startable(state) > 0) {
@@ -64,6 +70,14 @@ export function assign(state: CapabilityState, nowMs: number): void {
     if (pull === undefined) return;
     fulfillPull(state, pull, nowMs);
   }
+  if (state.pulls.extended.size === 0 || expectsItems(state)) return;
+  for (const pull of state.pulls.extended) timeOutPull(state, pull, nowMs);
+}
+
+/** A queue responds to credit with items, or with an empty backlog. */
+function expectsItems({ quiesced, running, options, channels }: CapabilityState): boolean {
+  if (quiesced || running >= options.concurrency) return false;
+  return [...channels.values()].some((it) => it.phase === "joined" && it.backlog > 0);
 }
 
 /** The number of parked items that have a free slot. */
@@ -101,15 +115,20 @@ export function handlePull(
       `${String(state.pulls.size)} pulls are already waiting. Pull less often.`,
     );
   } else {
-    const pull: WaitingPull = { call, max, untilMs: nowMs + waitMs, presence, timerIndex: -1 };
+    const [untilMs, graceUntilMs] = [nowMs + waitMs, nowMs + graceMs];
+    const pull: WaitingPull = { call, max, untilMs, graceUntilMs, presence, timerIndex: -1 };
     state.lingerSlots = Math.max(0, state.lingerSlots - max);
     state.pulls.enqueue(pull);
     if (startable(state) > 0 && state.pulls.first() === pull) fulfillPull(state, pull, nowMs);
   }
 }
 
-/** Responds to a pull that has timed out, with no items. */
+/** Responds to a pull that has timed out, with no items, unless some are on their way. */
 export function timeOutPull(state: CapabilityState, pull: WaitingPull, nowMs: number): void {
+  if (nowMs < pull.graceUntilMs && expectsItems(state)) {
+    state.pulls.extend(pull);
+    return;
+  }
   state.pulls.remove(pull.call);
   linger(state, pull.max, nowMs);
   state.reply(pull.call, { kind: "pulled", items: [] });

@@ -5,7 +5,9 @@ import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 export interface WaitingPull {
   readonly call: number;
   readonly max: number;
-  readonly untilMs: number;
+  untilMs: number;
+  /** While items are on their way, it may wait until this time, even beyond `untilMs`. */
+  readonly graceUntilMs: number;
   readonly presence: string | undefined;
   timerIndex: number;
 }
@@ -20,6 +22,7 @@ export class WaitingPulls {
       pull.timerIndex = index;
     },
   });
+  readonly #extended = new Set<WaitingPull>();
   #wanted = 0;
 
   get size(): number {
@@ -29,6 +32,17 @@ export class WaitingPulls {
   /** The total number of items that the waiting pulls ask for. */
   get wanted(): number {
     return this.#wanted;
+  }
+
+  /** The pulls whose own wait is over. */
+  get extended(): ReadonlySet<WaitingPull> {
+    return this.#extended;
+  }
+
+  extend(pull: WaitingPull): void {
+    pull.untilMs = pull.graceUntilMs;
+    this.#timers.put(pull);
+    this.#extended.add(pull);
   }
 
   enqueue(pull: WaitingPull): void {
@@ -42,6 +56,7 @@ export class WaitingPulls {
     if (pull === undefined) return undefined;
     this.#pulls.delete(call);
     this.#timers.remove(pull);
+    this.#extended.delete(pull);
     this.#wanted -= pull.max;
     return pull;
   }

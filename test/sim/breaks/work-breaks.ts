@@ -110,7 +110,7 @@ export const workBreaks: readonly SourceBreak[] = [
   {
     name: "sleep-counts-as-a-stall",
     checker: "attempts",
-    firstSeed: 9,
+    firstSeed: 5,
     file: "sidecar/work/replication/primary.ts",
     from: "isStalled && !this.#isGroupOfOne",
     to: "isStalled",

@@ -146,7 +146,9 @@ const pullBody = bodyWithSettle({
     ...text,
     maxLength: 64,
     default: "30s",
-    description: "Longest time to wait, at most 5m.",
+    description:
+      "Longest time to wait, at most 5m. Even with 0s you get an item that is ready, which may " +
+      "take up to 1 s.",
   },
 });
 
@@ -156,8 +158,8 @@ const pullSchema = {
   summary: "Takes up to `max` items. It waits up to `wait` for the first one.",
   description:
     "With `settle`, it first settles these leases as `POST /v1/leases/settle` does, and the " +
-    "answer has `settled`. If an entry is refused or its item was cancelled, the call does not " +
-    "wait for items. If the pull itself is refused after that, for example with `DRAINING`, the " +
+    "answer has `settled`. If an entry is refused or its item was cancelled, `wait` counts " +
+    "as 0s. If the pull itself is refused after that, for example with `DRAINING`, the " +
     "answer is 200 without items, and the next pull without settlements gets the error.\n\n" +
     "With `Accept: application/x-protobuf` you get one item at most, and cannot use `settle`. " +
     "The body is the request " +

@@ -165,3 +165,50 @@ test("a kind or a batch that no header could carry is left out of a pulled item"
   const [item] = rig.pulled(call);
   expect([item?.attempt, item?.kind, item?.batch]).toEqual([1, undefined, undefined]);
 });
+
+describe.each([0, 2])("a pull that waits for %d ms", (waitMs) => {
+  const empty = { kind: "pulled", items: [] };
+
+  function pullBeside(backlog: number) {
+    const rig = new CapabilityRig({ concurrency: 1 });
+    const demand = rig.join("web-0");
+    demand.backlog(backlog);
+    const call = rig.pull(1, waitMs);
+    rig.elapse(waitMs);
+    return { rig, demand, call };
+  }
+
+  test("gets a ready item, although that takes longer", () => {
+    const { rig, demand, call } = pullBeside(20);
+    rig.elapse(300);
+    demand.deliver(1);
+    expect(rig.pulled(call)).toHaveLength(1);
+  });
+
+  test("ends in time if no item is ready", () => {
+    const { rig, call } = pullBeside(0);
+    expect(rig.reply(call)).toEqual(empty);
+  });
+
+  test("ends in time if no slot is free", () => {
+    const { rig, demand } = pullBeside(20);
+    demand.deliver(1);
+    const call = rig.pull(1, waitMs);
+    rig.elapse(waitMs);
+    expect(rig.reply(call)).toEqual(empty);
+  });
+
+  test("ends as soon as it hears that others have taken the items", () => {
+    const { rig, demand, call } = pullBeside(20);
+    demand.backlog(0);
+    expect(rig.reply(call)).toEqual(empty);
+  });
+
+  test("ends after a second if the queue is silent", () => {
+    const { rig, call } = pullBeside(20);
+    rig.elapse(999 - waitMs);
+    expect(rig.reply(call)).toBeUndefined();
+    rig.elapse(1);
+    expect(rig.reply(call)).toEqual(empty);
+  });
+});
