@@ -29,7 +29,7 @@ export function addPage(
   rig: DemandRig,
   id: string,
   children: number | readonly Child[],
-  page: { readonly number?: number; readonly next?: string } = {},
+  page: { readonly number?: number; readonly next?: string; readonly fence?: number } = {},
 ): ReturnType<typeof callBatch> {
   const items = typeof children === "number" ? Array<Child>(children).fill({}) : [...children];
   return callBatch(rig, { id, page: { ...page, items } });

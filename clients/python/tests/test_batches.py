@@ -17,7 +17,9 @@ from spillway import (
     WorkerError,
     current_attempt,
 )
+from spillway._steps import Steps
 from spillway._test_queue import Queues
+from spillway.app.v1 import work_pb2 as pb
 from spillway.testing import Environment
 
 jobs = Demand("jobs")
@@ -169,6 +171,31 @@ def test_a_list_gets_smaller_pages_in_a_full_queue_once_it_has_not_moved_for_10_
     assert len(environment.added(jobs)) == 1
     environment.advance(3)
     assert [it.request for it in environment.added(jobs)[1:]] == list(range(8))
+
+
+def test_a_parent_saves_before_it_uses_a_fence_and_before_it_unpins_the_record(
+    environment: Environment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    log, put = list[object](), Steps.put
+    added = pb.Batch(is_known=True, pages=1, is_sealed=True, open=1, is_pinned=True)
+    responses = [pb.Batch(fence=2), None, pb.Batch(fence=4), pb.Batch(fence=9), added, added]
+
+    def respond(_queues: Queues, _demand: Any, call: Any) -> pb.Called:
+        log.append(call.message.batch.page.fence or ("look", "unpin")[call.message.batch.unpins])
+        if (response := responses.pop(0)) is None:
+            raise SpillwayError("QUEUE_AWAY", "The queue is away.")
+        return pb.Called(batch=response)
+
+    def note_save(steps: Steps, entry: Any) -> Any:
+        log.append("save")
+        return put(steps, entry)
+
+    monkeypatch.setattr(Queues, "respond", respond)
+    monkeypatch.setattr(Steps, "put", note_save)
+    work(environment, batch_of([1]))
+    jobs.add(None, kind="parent")
+    environment.advance(0.15)
+    assert log == ["look", "save", 2, "look", "save", 4, "save", 9, "save", "unpin"]
 
 
 def test_a_parent_can_catch_the_loss_of_its_batch(environment: Environment) -> None:

@@ -2,13 +2,13 @@
  * The parent of a batch. sidecar/work/items/batches.ts explains the record in the children's queue.
  *
  * The parent is an ordinary item. Each of its attempts does this:
- * 1. If its entry in the checkpoint has the final counts, it returns them. If it has no entry, it
- *    saves one before the first page, so that a parent with children always has a checkpoint.
- * 2. It looks at the record, unless the entry is new.
+ * 1. If its entry in the checkpoint has the final counts, it returns them.
+ * 2. It looks at the record. Unless that has a page, it then saves its entry, so that a parent with
+ *    children always has a checkpoint, and only a live attempt can use the look's fence.
  * 3. Until the record is sealed, it reads the page at the *record's* cursor, sends it with the
  *    record's number, and saves how many pages the queue has acknowledged. It always goes on from
  *    the record in the response, so a page that a crashed or frozen attempt has added is not
- *    repeated.
+ *    repeated. Once it has saved a page, it unpins the record.
  * 4. If no child is open, it saves the counts, and lets the queue forget the record.
  *
  * Whenever it cannot go on, because children are open or their queue is full or away, it sleeps
@@ -128,6 +128,11 @@ function firstEntry(steps: Steps, name: string, demand: string): BatchEntry {
   return { demand, id, pages: 0, movedEpochMs: steps.nowEpochMs() };
 }
 
+/** Whether this response to a first page says that its fence was too old. */
+function isFenced({ isKnown, fence }: Batch): boolean {
+  return !isKnown && fence !== undefined;
+}
+
 /** One attempt's work on one batch. */
 class Parent<Req> {
   readonly #steps: Steps;
@@ -144,15 +149,15 @@ class Parent<Req> {
 
   async run(isNew: boolean): Promise<BatchResult> {
     const { name, children } = this.#plan;
-    let record: Batch | undefined;
-    if (isNew) {
-      this.#steps.beginWork();
-      await this.#update({});
-    } else {
-      record = this.#recordOf(await children.call(this.#call(), []));
-      if (record.pages > this.#entry.pages) await this.#update({ pages: record.pages });
-    }
-    while (record?.isSealed !== true) record = (await this.#addPage(record)) ?? record;
+    if (isNew) this.#steps.beginWork();
+    const response = await children.call(this.#call(), []);
+    // The entry's time makes the sleeps longer, so it is saved even if the look was refused.
+    if (isNew) await this.#update({});
+    let record = this.#recordOf(response);
+    if (record.pages > this.#entry.pages) await this.#update({ pages: record.pages });
+    else if (!isNew && record.fence !== undefined) await this.#update({});
+    this.#unpin(record);
+    while (!record.isSealed) record = (await this.#addPage(record)) ?? record;
     if (record.open > 0) throw this.#wait();
     const { added, done, dead, cancelled, expired, wasCancelled } = record;
     const result = { id: this.#entry.id, added, done, dead, cancelled, expired, wasCancelled };
@@ -163,9 +168,9 @@ class Parent<Req> {
   }
 
   /** @returns the record after the page, or undefined if a smaller page must be tried. */
-  async #addPage(before: Batch | undefined): Promise<Batch | undefined> {
+  async #addPage(before: Batch): Promise<Batch | undefined> {
     const { children, source } = this.#plan;
-    const { pages: number = 0, cursor } = before ?? {};
+    const { cursor } = before;
     this.#steps.beginWork();
     const read = typeof source === "function" ? await this.#read(source, cursor) : undefined;
     const span = startSpan("send", children.name, undefined);
@@ -175,7 +180,12 @@ class Parent<Req> {
     try {
       if (typeof source !== "function") this.#fillFromArray(page, source, cursor);
       for (const request of read?.requests ?? []) this.#append(page, request);
-      response = await this.#send(number, page);
+      response = await this.#send(before, page);
+      // The page is not read again, or a slow source might never be in time for its fence.
+      while (before.pages === 0 && !("code" in response) && isFenced(response)) {
+        await this.#update({});
+        response = await this.#send(response, page);
+      }
       errorCode = "code" in response ? response.code : undefined;
       if (this.#needsSmallerPage(errorCode) && read === undefined && page.items.length > 1) {
         this.#arrayPageItems = Math.floor(page.items.length / 2);
@@ -187,7 +197,14 @@ class Parent<Req> {
     }
     const record = this.#recordOf(response);
     await this.#update({ pages: record.pages, movedEpochMs: this.#steps.nowEpochMs() });
+    this.#unpin(record);
     return record;
+  }
+
+  /** If this call is lost, the next look repeats it. */
+  #unpin({ isPinned, pages }: Batch): void {
+    if (isPinned !== true || pages === 0) return;
+    void this.#plan.children.call({ ...this.#call(), unpins: true }, []);
   }
 
   /** A page that is as large as its level's share would wait for the slowest child of the level. */
@@ -248,8 +265,9 @@ class Parent<Req> {
     return add;
   }
 
-  async #send(number: number, { items, next, options }: Page): Promise<Batch | Refusal> {
-    const page = { $typeName: "spillway.app.v1.BatchPage", number, items, next } as const;
+  async #send(before: Batch, { items, next, options }: Page): Promise<Batch | Refusal> {
+    const { pages: number, fence } = before;
+    const page = { $typeName: "spillway.app.v1.BatchPage", number, items, next, fence } as const;
     const call = { ...this.#call(), page };
     // A page that exceeds one message would end the stream for all its items.
     const invalid = validateBatchCall(call, largestLimits, this.#steps.nowEpochMs());

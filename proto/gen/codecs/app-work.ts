@@ -425,6 +425,7 @@ export function readItemCounts(from: WireReader, end: number): pb.ItemCounts {
 
 export function writeBatchCall(to: WireWriter, it: Init<pb.BatchCall>): number {
   const end = to.size;
+  if (it.unpins !== undefined) to.bool(32, it.unpins);
   if (it.isSaved !== undefined && it.isSaved !== false) to.bool(24, it.isSaved);
   if (it.page !== undefined) to.uint32(18, writeBatchPage(to, it.page));
   if (it.id !== undefined && it.id !== "") to.string(10, it.id);
@@ -432,12 +433,13 @@ export function writeBatchCall(to: WireWriter, it: Init<pb.BatchCall>): number {
 }
 
 export function readBatchCall(from: WireReader, end: number): pb.BatchCall {
-  from.count(3);
-  const it: pb.BatchCall = { $typeName: "spillway.app.v1.BatchCall", id: "", page: undefined, isSaved: false };
+  from.count(4);
+  const it: pb.BatchCall = { $typeName: "spillway.app.v1.BatchCall", id: "", page: undefined, isSaved: false, unpins: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.id = from.string(); break;
     case 18: it.page = readBatchPage(from, from.end()); break;
     case 24: it.isSaved = from.bool(); break;
+    case 32: it.unpins = from.bool(); break;
     default: from.skip(tag);
   }
   return it;
@@ -445,6 +447,7 @@ export function readBatchCall(from: WireReader, end: number): pb.BatchCall {
 
 export function writeBatchPage(to: WireWriter, it: Init<pb.BatchPage>): number {
   const end = to.size;
+  if (it.fence !== undefined) to.double(33, it.fence);
   if (it.next !== undefined) to.string(26, it.next);
   for (let at = it.items?.length ?? 0; at-- > 0; ) to.uint32(18, writeAdd(to, it.items![at]!));
   if (it.number !== undefined && it.number !== 0) to.uint32(8, it.number);
@@ -452,12 +455,13 @@ export function writeBatchPage(to: WireWriter, it: Init<pb.BatchPage>): number {
 }
 
 export function readBatchPage(from: WireReader, end: number): pb.BatchPage {
-  from.count(3);
-  const it: pb.BatchPage = { $typeName: "spillway.app.v1.BatchPage", number: 0, items: [], next: undefined };
+  from.count(4);
+  const it: pb.BatchPage = { $typeName: "spillway.app.v1.BatchPage", number: 0, items: [], next: undefined, fence: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint32(); break;
     case 18: it.items.push(readAdd(from, from.end())); break;
     case 26: it.next = from.string(); break;
+    case 33: it.fence = from.double(); break;
     default: from.skip(tag);
   }
   return it;
@@ -465,6 +469,8 @@ export function readBatchPage(from: WireReader, end: number): pb.BatchPage {
 
 export function writeBatch(to: WireWriter, it: Init<pb.Batch>): number {
   const end = to.size;
+  if (it.isPinned !== undefined) to.bool(112, it.isPinned);
+  if (it.fence !== undefined) to.double(105, it.fence);
   if (it.isSaved !== undefined && it.isSaved !== false) to.bool(96, it.isSaved);
   if (it.expired !== undefined && it.expired !== 0) to.uint32(88, it.expired);
   if (it.cancelled !== undefined && it.cancelled !== 0) to.uint32(80, it.cancelled);
@@ -481,8 +487,8 @@ export function writeBatch(to: WireWriter, it: Init<pb.Batch>): number {
 }
 
 export function readBatch(from: WireReader, end: number): pb.Batch {
-  from.count(12);
-  const it: pb.Batch = { $typeName: "spillway.app.v1.Batch", isKnown: false, pages: 0, cursor: undefined, isSealed: false, wasCancelled: false, added: 0, open: 0, done: 0, dead: 0, cancelled: 0, expired: 0, isSaved: false };
+  from.count(14);
+  const it: pb.Batch = { $typeName: "spillway.app.v1.Batch", isKnown: false, pages: 0, cursor: undefined, isSealed: false, wasCancelled: false, added: 0, open: 0, done: 0, dead: 0, cancelled: 0, expired: 0, isSaved: false, fence: undefined, isPinned: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.isKnown = from.bool(); break;
     case 16: it.pages = from.uint32(); break;
@@ -496,6 +502,8 @@ export function readBatch(from: WireReader, end: number): pb.Batch {
     case 80: it.cancelled = from.uint32(); break;
     case 88: it.expired = from.uint32(); break;
     case 96: it.isSaved = from.bool(); break;
+    case 105: it.fence = from.double(); break;
+    case 112: it.isPinned = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

@@ -24,6 +24,10 @@
  * many Demands share a pod. When it is nearly full, each primary evicts its part of the oldest
  * ones, until they take half of the charge. Beyond the reserve they keep only 1/32.
  *
+ * **Expendable records go first.** Nobody needs the records of ended batches
+ * (../items/batches.ts). They are evicted above three quarters of the limit, down to none, and they
+ * never count towards the eviction of an ended item of any Demand.
+ *
  * All other memory is only measured (runtime/process/memory-alarm.ts).
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
@@ -34,6 +38,8 @@ export interface Charge {
   readonly totalBytes: number;
   /** The part of `totalBytes` that can be evicted. It is 0 in a limit. */
   readonly endedBytes: number;
+  /** The part of `endedBytes` that is evicted first. It is all on the heap. */
+  readonly expendableBytes: number;
 }
 
 /** The parts that have a limit. */
@@ -72,10 +78,18 @@ const evictions = [
   { aboveShare: 1 + reserveShare, endedShare: 1 / 32 },
 ] as const;
 
-export const noCharge: Charge = { heapBytes: 0, totalBytes: 0, endedBytes: 0 };
+/** The rest of the limit takes a burst of adds, until the other Demands have made room. */
+const expendableAboveShare = 3 / 4;
 
-export function chargeOf(heapBytes: number, payloadBytes: number, endedBytes = 0): Charge {
-  return { heapBytes, totalBytes: heapBytes + payloadBytes, endedBytes };
+export const noCharge: Charge = chargeOf(0, 0);
+
+export function chargeOf(
+  heapBytes: number,
+  payloadBytes: number,
+  endedBytes = 0,
+  expendableBytes = 0,
+): Charge {
+  return { heapBytes, totalBytes: heapBytes + payloadBytes, endedBytes, expendableBytes };
 }
 
 export function addCharges(one: Charge, other: Charge, factor = 1): Charge {
@@ -83,6 +97,7 @@ export function addCharges(one: Charge, other: Charge, factor = 1): Charge {
     heapBytes: one.heapBytes + factor * other.heapBytes,
     totalBytes: one.totalBytes + factor * other.totalBytes,
     endedBytes: one.endedBytes + factor * other.endedBytes,
+    expendableBytes: one.expendableBytes + factor * other.expendableBytes,
   };
 }
 
@@ -104,15 +119,30 @@ export function exceedsReserve(
   counted: "all" | "open",
   usable = 1,
 ): boolean {
-  const sum = addCharges(charge, others);
+  const all = addCharges(charge, others);
+  const sum = counted === "open" ? withoutExpendable(all) : all;
   const totalBytes = sum.totalBytes - (counted === "open" ? sum.endedBytes : 0);
   const needed = { ...sum, totalBytes, heapBytes: Math.min(sum.heapBytes, totalBytes) };
   return excessBytes(needed, limit, 1 + usable * reserveShare) > 0;
 }
 
-/** The share of its ended items that each Demand of the pod must evict, from 0 to 1. */
-export function shareToEvict(charge: Charge, { limit, others }: PodMemory): number {
+/** The shares of its expendable records and ended items that each Demand of the pod must evict. */
+export function sharesToEvict(
+  charge: Charge,
+  { limit, others }: PodMemory,
+): { readonly expendable: number; readonly ended: number } {
   const sum = addCharges(charge, others);
+  const bytes = Math.min(excessBytes(sum, limit, expendableAboveShare), sum.expendableBytes);
+  const expendable = Math.max(0, bytes) / Math.max(1, sum.expendableBytes);
+  return { expendable, ended: endedShareToEvict(withoutExpendable(sum), limit) };
+}
+
+function withoutExpendable(charge: Charge): Charge {
+  const bytes = charge.expendableBytes;
+  return addCharges(charge, chargeOf(bytes, 0, bytes, bytes), -1);
+}
+
+function endedShareToEvict(sum: Charge, limit: Charge): number {
   const bytes = evictions.map(({ aboveShare, endedShare }) =>
     Math.min(excessBytes(sum, limit, aboveShare), sum.endedBytes - endedShare * sum.totalBytes),
   );

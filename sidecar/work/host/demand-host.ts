@@ -232,7 +232,8 @@ export class DemandHost implements ChannelHandler {
 
   /** The primary's outcomes share their results with its queue. */
   get bytes(): DemandQueue["bytes"] {
-    return this.#pod.queue?.bytes ?? { open: this.#pod.pendingBytes, ended: this.#added.bytes };
+    const { queue, pendingBytes } = this.#pod;
+    return queue?.bytes ?? { open: pendingBytes, ended: this.#added.bytes, expendable: 0 };
   }
 
   get lacksMemory(): boolean {

@@ -321,7 +321,10 @@ export class Demands {
     const isLacking = excessBytes > 0 && hosts.some((host) => host.lacksMemory);
     const lackingBytes = isLacking ? Math.max(0, guaranteedShares.open * limitBytes - open) : 0;
     const maxBytes = Math.max(0, ended - guaranteedShares.ended * limitBytes);
-    let remainingBytes = Math.min(level === "critical" ? excessBytes : lackingBytes, maxBytes);
+    // The alarm makes each queue evict all its expendable records, which may be enough.
+    const expendableBytes = hosts.reduce((sum, { bytes }) => sum + bytes.expendable, 0);
+    const wantedBytes = (level === "critical" ? excessBytes : lackingBytes) - expendableBytes;
+    let remainingBytes = Math.min(Math.max(0, wantedBytes), maxBytes);
     for (const host of hosts) {
       const dropBytes = Math.min(remainingBytes, host.bytes.ended);
       remainingBytes -= dropBytes;

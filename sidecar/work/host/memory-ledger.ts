@@ -5,7 +5,7 @@ import {
   type Charge,
   noCharge,
   type PodMemory,
-  shareToEvict,
+  sharesToEvict,
 } from "../core/memory-charge.ts";
 import type { HostComponents } from "./host-components.ts";
 
@@ -29,6 +29,7 @@ export function chargeLimit({ limitBytes, heapLimitBytes }: MemoryLimits): Charg
     totalBytes: Math.floor(Math.max(totalBytes, minShare * limitBytes)),
     heapBytes: Math.floor(Math.max(heapBytes, minShare * heapLimitBytes)),
     endedBytes: 0,
+    expendableBytes: 0,
   };
 }
 
@@ -51,10 +52,12 @@ export class MemoryLedger {
     this.#charges.delete(demand);
   }
 
-  /** Whether ended items must give way in this node. */
+  /** Whether ended items or expendable records must give way in this node. */
   get mustEvict(): boolean {
     const memory = this.memoryFor("");
-    return memory !== undefined && shareToEvict(noCharge, memory) > 0;
+    if (memory === undefined) return false;
+    const { expendable, ended } = sharesToEvict(noCharge, memory);
+    return expendable > 0 || ended > 0;
   }
 
   /** Undefined for an embedded node, which does not know how much its program needs. */

@@ -15,23 +15,41 @@
  * a former parent that was frozen, and a page that has changed since, repeat and skip nothing. The
  * last page seals the batch. ../queue/batch-calls.ts says when a page fits.
  *
+ * **Eviction.** A record without open items is *expendable* (../core/memory-charge.ts) once its
+ * parent has saved the result. A parent that was cancelled or has expired never does, so a record
+ * is *abandoned* after an idle hour. But its parent may only be paused or dead, so abandoned
+ * records are expendable only beyond an eighth of the memory, the oldest first.
+ *
+ * A forgotten batch looks like a new one. Two rules keep its first page from being added again:
+ * - **The pin** is for later attempts. A record is not abandoned before its parent has saved that
+ *   it has a page. From then on, every attempt notices the loss.
+ * - **The fence** is for former attempts, however long they were frozen. A parent looks, saves a
+ *   checkpoint, and sends its first page with the fence from that look. The save proves that no
+ *   later attempt had begun, so the batch had not been forgotten then. The fence is the lowest
+ *   sequence that its record can have, and the page is ignored if the queue has since forgotten a
+ *   record that new. A live parent then saves and sends it again, which a former one cannot. A
+ *   restored queue assumes that it has forgotten any earlier sequence, so this needs no record.
+ *
  * **Invariants.**
  * - Never early: a look reads one committed state, so a batch that is sealed and has no open item
  *   there has ended.
- * - Never stuck: a parent depends on no message. A record is never evicted for room, and never ends
- *   while it has open items. If the queue has lost it, the parent finds fewer pages than it saved.
+ * - Never stuck: a parent depends on no message. A record never ends while it has open items.
+ *   If the queue has lost it, the parent finds fewer pages than it saved.
  */
 import type { Batch as BatchMessage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { FinalState, Item } from "../core/item.ts";
-import { recordBytes } from "../core/memory-charge.ts";
+import { type Charge, chargeOf, type PodMemory, recordBytes } from "../core/memory-charge.ts";
 import type { Recorded, RestoredRecord, StateRecords } from "./state-records.ts";
 import { batchLimits } from "../core/batch-id.ts";
 
 /** A record without open items ends this long after its last move. */
 export const batchRetentionMs = { unsaved: 7 * 86_400_000, saved: 3_600_000 } as const;
+
+/** A record is abandoned after `idleMs`. Such records may keep this share of a pod's limit. */
+const abandonedLimits = { idleMs: 3_600_000, share: 1 / 8 } as const;
 
 /** A batch is reported after `idleMs`. A parent whose page is refused tries within `retryMs`. */
 export const stalledLimits = { idleMs: 600_000, retryMs: 120_000, reported: 10 } as const;
@@ -72,9 +90,17 @@ class Batch implements Recorded {
   refusedAtMs = -Infinity;
   dueMs = Infinity;
   timerIndex = -1;
+  /** Undefined while it has open items. */
+  list: IdleList | undefined;
+  /** Its size when it joined that list. */
+  listedBytes = 0;
 
   constructor(id: string) {
     this.id = id;
+  }
+
+  get idleSinceMs(): number {
+    return Math.max(this.movedAtMs, this.refusedAtMs);
   }
 
   fields(nowMs: number): ReturnType<Recorded["fields"]> {
@@ -83,11 +109,10 @@ class Batch implements Recorded {
   }
 }
 
-export class Batches {
-  readonly #records: StateRecords;
-  readonly #byId = new ChurnMap<string, Batch>();
-  /** By the first character of an id, which is its level. */
-  readonly #levels = new Map<string, LevelUsage>();
+/** Records without open items, the oldest first. Each is due when it has been idle for a time. */
+class IdleList {
+  sizeBytes = 0;
+  readonly #idleMs: number;
   readonly #timers = new IndexedHeap<Batch>({
     before: (left, right) => left.dueMs < right.dueMs,
     indexOf: (batch) => batch.timerIndex,
@@ -95,6 +120,49 @@ export class Batches {
       batch.timerIndex = index;
     },
   });
+
+  constructor(idleMs: number) {
+    this.#idleMs = idleMs;
+  }
+
+  get oldest(): Batch | undefined {
+    return this.#timers.peek();
+  }
+
+  get dueMs(): number {
+    return this.oldest?.dueMs ?? Infinity;
+  }
+
+  /** Moves the batch here from the list that it is in. */
+  add(batch: Batch): void {
+    batch.list?.remove(batch);
+    batch.list = this;
+    batch.dueMs = batch.idleSinceMs + this.#idleMs;
+    batch.listedBytes = bytesOf(1, batch.id.length + (batch.state.cursor?.length ?? 0));
+    this.sizeBytes += batch.listedBytes;
+    this.#timers.put(batch);
+  }
+
+  remove(batch: Batch): void {
+    batch.list = undefined;
+    this.sizeBytes -= batch.listedBytes;
+    this.#timers.remove(batch);
+  }
+}
+
+export class Batches {
+  readonly #records: StateRecords;
+  readonly #byId = new ChurnMap<string, Batch>();
+  /** By the first character of an id, which is its level. */
+  readonly #levels = new Map<string, LevelUsage>();
+  readonly #pinned = new IdleList(batchRetentionMs.unsaved);
+  readonly #awaited = new IdleList(abandonedLimits.idleMs);
+  readonly #abandoned = new IdleList(batchRetentionMs.unsaved);
+  readonly #saved = new IdleList(batchRetentionMs.saved);
+  #maxAbandonedBytes = Infinity;
+  /** The highest sequence that any record has had, and the highest of a forgotten one. */
+  #lastSequence = 0;
+  #lastForgotten = 0;
   #textLength = 0;
 
   constructor(records: StateRecords) {
@@ -105,17 +173,40 @@ export class Batches {
     return this.#byId.size;
   }
 
-  /** The memory of the records, with their ids and cursors. */
-  get sizeBytes(): number {
-    return this.size * recordBytes.other + 2 * this.#textLength;
+  get charge(): Charge {
+    const { expendableBytes } = this;
+    return chargeOf(bytesOf(this.size, this.#textLength), 0, expendableBytes, expendableBytes);
+  }
+
+  get expendableBytes(): number {
+    return this.#saved.sizeBytes + Math.max(0, this.#abandoned.sizeBytes - this.#maxAbandonedBytes);
   }
 
   get nextDeadlineMs(): number {
-    return this.#timers.peek()?.dueMs ?? Infinity;
+    const unsavedMs = Math.min(this.#pinned.dueMs, this.#awaited.dueMs, this.#abandoned.dueMs);
+    return Math.min(unsavedMs, this.#saved.dueMs);
+  }
+
+  /** Names the pods that the queue must fit in. */
+  setMemories(memories: readonly PodMemory[]): void {
+    const limits = memories.map(({ limit }) => Math.min(limit.heapBytes, limit.totalBytes));
+    this.#maxAbandonedBytes = Math.floor(abandonedLimits.share * Math.min(...limits));
   }
 
   look(id: string): BatchMessage {
-    return { ...(this.#byId.get(id)?.state ?? unknownBatch) };
+    const { state = unknownBatch, sequence = this.#lastSequence + 1 } = this.#byId.get(id) ?? {};
+    return { ...state, fence: state.pages === 0 ? sequence : undefined };
+  }
+
+  /** Whether the batch may have been forgotten since a look has returned this fence. */
+  isFenced(id: string, fence = Infinity): boolean {
+    return fence <= this.#lastForgotten && this.#byId.get(id)?.sequence === undefined;
+  }
+
+  /** Notes that a record with this sequence may have been forgotten. */
+  raiseFence(sequence: number): void {
+    this.#lastForgotten = Math.max(this.#lastForgotten, sequence);
+    this.#lastSequence = Math.max(this.#lastSequence, sequence);
   }
 
   /** The usage of the batch's level. */
@@ -152,6 +243,7 @@ export class Batches {
     const { state } = batch;
     this.#textLength += (page.next?.length ?? 0) - (state.cursor?.length ?? 0);
     state.cursor = page.next;
+    if (state.pages === 0) state.isPinned = true;
     state.pages += 1;
     state.added += page.items;
     state.isSealed = page.next === undefined;
@@ -172,7 +264,16 @@ export class Batches {
     const batch = this.#batch(id);
     if (batch.state.isSealed && batch.state.open === 0) return;
     batch.state.isSealed = batch.state.wasCancelled = true;
+    if (batch.state.pages === 0) batch.state.isPinned = true;
     this.#moved(batch, nowMs);
+  }
+
+  /** The parent has saved that the batch has a page. */
+  unpin(id: string): void {
+    const batch = this.#byId.get(id);
+    if (batch?.state.isPinned !== true || batch.state.pages === 0) return;
+    batch.state.isPinned = false;
+    this.#moved(batch, batch.movedAtMs);
   }
 
   /** The parent no longer needs the record. */
@@ -200,10 +301,20 @@ export class Batches {
 
   /** Ends the records that are past their retention. */
   expire(nowMs: number): void {
-    for (let it = this.#timers.peek(); it && it.dueMs <= nowMs; it = this.#timers.peek()) {
-      this.#records.remove(it.sequence);
-      it.sequence = undefined;
-      this.#review(it);
+    if (nowMs < this.nextDeadlineMs) return;
+    for (const list of [this.#awaited, this.#abandoned, this.#pinned, this.#saved]) {
+      for (let it = list.oldest; it && it.dueMs <= nowMs; it = list.oldest) {
+        if (list === this.#awaited) this.#abandoned.add(it);
+        else this.#forget(it);
+      }
+    }
+  }
+
+  /** Evicts a share of the expendable records, from 0 to 1. */
+  evict(share: number): void {
+    const maxBytes = (1 - share) * this.expendableBytes;
+    for (const list of [this.#saved, this.#abandoned]) {
+      while (list.oldest && this.expendableBytes > maxBytes) this.#forget(list.oldest);
     }
   }
 
@@ -232,21 +343,34 @@ export class Batches {
     batch.movedAtMs = nowMs;
     batch.state.isKnown = true;
     batch.sequence = this.#records.put(batch, batch.sequence);
+    this.#lastSequence = Math.max(this.#lastSequence, batch.sequence);
+    this.#review(batch);
+  }
+
+  #forget(batch: Batch): void {
+    this.raiseFence(batch.sequence ?? 0);
+    this.#records.remove(batch.sequence);
+    batch.sequence = undefined;
     this.#review(batch);
   }
 
   /** Sets the timer of a batch, or forgets one that has neither a record nor open items. */
   #review(batch: Batch): void {
-    const { id, state, sequence, movedAtMs, refusedAtMs } = batch;
+    const { id, state, sequence } = batch;
     if (state.open === 0 && sequence !== undefined) {
-      const retentionMs = batchRetentionMs[state.isSaved ? "saved" : "unsaved"];
-      batch.dueMs = Math.max(movedAtMs, refusedAtMs) + retentionMs;
-      this.#timers.put(batch);
+      if (state.isSaved) this.#saved.add(batch);
+      else if (state.isPinned === true) this.#pinned.add(batch);
+      else this.#awaited.add(batch);
       return;
     }
-    this.#timers.remove(batch);
+    batch.list?.remove(batch);
     if (state.open > 0) return;
     this.#byId.delete(id);
     this.#textLength -= id.length + (state.cursor?.length ?? 0);
   }
+}
+
+/** The memory of records whose ids and cursors have this length together. */
+function bytesOf(records: number, textLength: number): number {
+  return records * recordBytes.other + 2 * textLength;
 }

@@ -143,7 +143,6 @@ export class ItemStore {
   get charge(): Charge {
     const [outcomes, dead] = [this.#outcomes, this.#dead];
     const payloadBytes = outcomes.payloadBytes + dead.payloadBytes;
-    // The records of batches are never evicted, so they count as open.
     const records = Math.max(0, this.records.size - this.batches.size);
     const heapBytes =
       (outcomes.size + dead.size) * recordBytes.item +
@@ -151,12 +150,13 @@ export class ItemStore {
       (outcomes.sizeBytes + dead.sizeBytes - payloadBytes) +
       (this.#keyBytes.ended + this.retainedKeys.keyBytes);
     const ended = chargeOf(heapBytes, payloadBytes + outcomes.excerptBytes);
-    return addCharges(this.#openCharge(), { ...ended, endedBytes: ended.totalBytes });
+    const items = addCharges(this.#openCharge(), { ...ended, endedBytes: ended.totalBytes });
+    return addCharges(items, this.batches.charge);
   }
 
   #openCharge(): Charge {
     const keyBytes = this.#keyBytes.open + this.limiter.sizeBytes + this.ready.uniqueKeys.sizeBytes;
-    const stringBytes = this.#attemptBytes + keyBytes + this.batches.sizeBytes;
+    const stringBytes = this.#attemptBytes + keyBytes;
     const heapBytes = this.pendingItems * recordBytes.item + stringBytes;
     return chargeOf(heapBytes, this.#pendingBytes + this.checkpoints.sizeBytes);
   }

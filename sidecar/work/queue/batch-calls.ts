@@ -36,10 +36,10 @@ export function handleBatch(
   nowMs: number,
 ): WorkResult<Batch> {
   const { batches } = state.store;
-  const { id, page, isSaved } = input.batch;
+  const { id, page, isSaved, unpins } = input.batch;
   const nowEpochMs = state.components.calendar?.nowEpochMs() ?? 0;
   const { pages, added, isSealed } = batches.look(id);
-  const isNext = page?.number === pages && !isSealed;
+  const isNext = page?.number === pages && !isSealed && !batches.isFenced(id, page.fence);
   // A repeat gets the record, whatever has become of its items or of the limits.
   const call = isNext ? input.batch : { ...input.batch, page: undefined };
   const invalid = validateBatchCall(call, state.options.queue, nowEpochMs);
@@ -55,6 +55,7 @@ export function handleBatch(
     const shared = batches.addPage(id, { items: page.items.length, next: page.next }, nowMs);
     for (const add of page.items) accept(add, shared);
   }
+  if (unpins === true) batches.unpin(id);
   if (isSaved) batches.markSaved(id, nowMs);
   return { ok: true, value: batches.look(id) };
 }

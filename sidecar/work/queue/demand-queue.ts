@@ -97,7 +97,7 @@ import { candidatesOf, type ItemFilter, matchesFilter } from "../items/item-filt
 import { Paging } from "./paging.ts";
 import { toRecord } from "./item-record.ts";
 import { itemInfoOf, ticketOf } from "../items/item-snapshot.ts";
-import { type Charge, type PodMemory, shareToEvict } from "../core/memory-charge.ts";
+import { type Charge, type PodMemory, sharesToEvict } from "../core/memory-charge.ts";
 import { providersOf, toProvider } from "../core/messages.ts";
 import type { DemandComponents } from "../core/ports.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
@@ -180,7 +180,7 @@ export class DemandQueue {
     // Trim first, so that an outcome can be read until the next tick even under the tightest
     // limits.
     store.trim(options, nowMs);
-    if (store.endedBytes > guaranteedEndedBytes) this.#evictForCharge(nowMs);
+    this.#evictForCharge(nowMs);
     for (let item = store.due(nowMs); item !== undefined; item = store.due(nowMs)) {
       this.#onItemTimer(item, nowMs);
     }
@@ -230,6 +230,7 @@ export class DemandQueue {
         return;
       case "memory":
         state.store.isShortOfMemory = input.isShort;
+        if (input.isShort) state.store.batches.evict(1);
         state.store.evictEnded(input.dropBytes, nowMs);
         return;
       case "remove":
@@ -311,16 +312,18 @@ export class DemandQueue {
   /** Names the pods that the queue must fit in. */
   setMemories(memories: readonly PodMemory[]): void {
     this.#state.memories = memories;
+    this.#state.store.batches.setMemories(memories);
   }
 
-  /** The memory of open items, their keys and errors, and of ended items and retained keys. */
-  get bytes(): { readonly open: number; readonly ended: number } {
+  /** The memory of open items, their keys and errors, and of what can be evicted. */
+  get bytes(): Readonly<Record<"open" | "ended" | "expendable", number>> {
     const { pendingBytes, attemptBytes, endedBytes, limiter, ready, checkpoints } =
       this.#state.store;
     const keyBytes = limiter.sizeBytes + ready.uniqueKeys.sizeBytes;
     return {
       open: pendingBytes + attemptBytes + keyBytes + checkpoints.sizeBytes,
       ended: endedBytes,
+      expendable: this.#state.store.batches.expendableBytes,
     };
   }
 
@@ -387,6 +390,7 @@ export class DemandQueue {
     nowMs: number,
   ): Generator<number | undefined, void> {
     this.#state.tickets.skip(numbers.lastSequence);
+    this.#state.store.batches.raiseFence(numbers.lastSequence);
     yield* restoreRecords(this.#state, records, nowMs);
     this.#state.store.skipOutcomes(numbers.lastOutcome);
   }
@@ -597,8 +601,12 @@ export class DemandQueue {
 
   #evictForCharge(nowMs: number): void {
     const { store, memories } = this.#state;
-    const { charge, endedBytes } = store;
-    const share = Math.max(0, ...memories.map((it) => shareToEvict(charge, it)));
+    const { batches, endedBytes, isShortOfMemory } = store;
+    if (endedBytes <= guaranteedEndedBytes && batches.expendableBytes === 0) return;
+    const { charge } = store;
+    const shares = memories.map((it) => sharesToEvict(charge, it));
+    batches.evict(isShortOfMemory ? 1 : Math.max(0, ...shares.map((it) => it.expendable)));
+    const share = Math.max(0, ...shares.map((it) => it.ended));
     const dropBytes = Math.min(share * endedBytes, endedBytes - guaranteedEndedBytes);
     if (dropBytes > 0) store.evictEnded(dropBytes, nowMs);
   }

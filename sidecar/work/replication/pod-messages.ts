@@ -15,8 +15,8 @@ export function termToMessage(term: Term): TermMessage {
   return create(TermSchema, term);
 }
 
-export function chargeToMessage({ heapBytes, totalBytes, endedBytes }: Charge): ChargeMessage {
-  return { $typeName: "spillway.queues.v1.Charge", heapBytes, totalBytes, endedBytes };
+export function chargeToMessage(charge: Charge): ChargeMessage {
+  return { $typeName: "spillway.queues.v1.Charge", ...charge };
 }
 
 /** Splits a list, in order, into parts that each fit in a message. */

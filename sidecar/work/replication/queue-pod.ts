@@ -488,11 +488,22 @@ export class QueuePod {
     if (input.type === "remove" || input.type === "configure") {
       this.#isRemoved = input.type === "remove";
     }
+    if (input.type === "memory") this.#reportMemory(nowMs);
     if (input.type === "message") this.#witnesses.heardWorker(nowMs);
     if (phase.name === "primary") phase.primary.take(input, nowMs);
     else if ("deferred" in phase) phase.deferred.push(input);
     else if (input.type === "channelOpened") this.#outbox.turnAway([input.channelId], []);
     else if ("call" in input) this.#outbox.turnAway([], [input.call]);
+  }
+
+  /** A quiescent primary asks for no confirmation, so it would never make room in this pod. */
+  #reportMemory(nowMs: number): void {
+    if (this.#phase.name !== "backup" || !this.isQuiescent || this.#term === undefined) return;
+    const [memory, value] = [this.#components.memory?.(), this.#replica.confirmation];
+    if (memory === undefined || value === undefined || this.charge.endedBytes === 0) return;
+    value.limit = chargeToMessage(memory.limit);
+    value.others = chargeToMessage(memory.others);
+    this.#outbox.send(this.#term.primary.nodeId, { case: "confirmed", value }, nowMs);
   }
 
   #connectionChanged(

@@ -92,7 +92,7 @@ export class Replica {
     if (fill === undefined) return old;
     const payloadBytes = Math.max(payloadOf(fill.charge), payloadOf(old) + fill.ownBytes);
     const heapBytes = Math.max(old.heapBytes, fill.charge.heapBytes);
-    return chargeOf(heapBytes, payloadBytes, fill.charge.endedBytes);
+    return chargeOf(heapBytes, payloadBytes, fill.charge.endedBytes, fill.charge.expendableBytes);
   }
 
   /** Whether this message would begin a second replica, or a first. */
@@ -138,7 +138,14 @@ export class Replica {
       const at = { queueId: term.queueId, version: { primarySince, tick: version.tick }, numbers };
       this.#apply(stream, records.isCaughtUp ? at : undefined);
     }
-    return { ...response, index: stream.index };
+    return this.confirmation;
+  }
+
+  /** The response to the last message of its stream. */
+  get confirmation(): Confirmed | undefined {
+    if (this.#stream === undefined) return undefined;
+    const { primarySince, number: stream, index } = this.#stream;
+    return { $typeName: "spillway.queues.v1.Confirmed", primarySince, stream, index };
   }
 
   /** Whether `convert` has work left. */

@@ -81,7 +81,8 @@ function isValidConfirmed({ index, limit, others }: Confirmed): boolean {
 
 function isValidCharge(charge: Charge | undefined): boolean {
   if (charge === undefined) return true;
-  return [charge.heapBytes, charge.totalBytes, charge.endedBytes].every(isCounter);
+  const { heapBytes, totalBytes, endedBytes, expendableBytes } = charge;
+  return [heapBytes, totalBytes, endedBytes, expendableBytes].every(isCounter);
 }
 
 function isValidForward({ round, adds, watched, unwatched }: Forward): boolean {

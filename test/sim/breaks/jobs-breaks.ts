@@ -41,6 +41,27 @@ export const jobsBreaks: readonly SourceBreak[] = [
     to: "page?.number <= pages",
   },
   {
+    name: "evicted-batches-begin-again",
+    checker: "child-once",
+    file: batches,
+    from: "this.raiseFence(batch.sequence ?? 0);",
+    to: "",
+  },
+  {
+    name: "failover-lowers-the-fence",
+    checker: "child-once",
+    file: "sidecar/work/queue/demand-queue.ts",
+    from: "this.#state.store.batches.raiseFence(numbers.lastSequence);",
+    to: "",
+  },
+  {
+    name: "awaited-batches-are-evicted",
+    checker: "batch-lost",
+    file: batches,
+    from: "else this.#awaited.add(batch);",
+    to: "else this.#saved.add(batch);",
+  },
+  {
     name: "pages-ignore-their-share",
     checker: "shares",
     file: calls,

@@ -131,24 +131,45 @@ export class Attempt {
       if (reply?.kind !== "batch") return this.#refused(reply);
       last = reply.batch;
       const isLost = last.pages < (checkpoint.pages ?? 0);
-      this.#families.expect(!isLost, "batch-lost", parent, "finds fewer pages than it has saved");
-      if (isLost) return { kind: "reject", error };
+      if (isLost) return yield* this.#lost();
       const hasEnded = last.isSealed && last.open === 0;
       if (hasEnded) this.#families.batchEnded(parent, last);
-      if (hasEnded || last.pages !== checkpoint.pages) {
+      if (hasEnded || last.fence !== undefined || last.pages !== checkpoint.pages) {
         const movedAtMs = this.#worker.world.nowMs;
         Object.assign(checkpoint, { pages: last.pages, movedAtMs, hasResult: hasEnded });
         const interruption = yield* this.#save();
         if (interruption !== undefined) return interruption;
       }
+      if (last.isPinned === true && last.pages > 0) {
+        this.#calls.batch(this.#worker, create(BatchCallSchema, { id, unpins: true }), () => {});
+      }
       if (!last.isSealed) continue;
       if (!hasEnded) return this.#sleep();
       this.#calls.batch(this.#worker, create(BatchCallSchema, { id, isSaved: true }), () => {});
+      this.#worker.world.after(this.#random.integer(0, 15_000), () => this.#repeatFirstPage());
       return undefined;
     }
   }
 
+  /** Only a former attempt may find its record evicted, and it cannot save. */
+  *#lost(): Steps<Settlement> {
+    const interruption = yield* this.#save();
+    const what = "finds fewer pages than it has saved";
+    this.#families.expect(interruption !== undefined, "batch-lost", this.#member, what);
+    return interruption ?? { kind: "reject", error };
+  }
+
+  /** Few stalls outlast a whole batch, so this plays an attempt that thaws after its end. */
+  #repeatFirstPage(): void {
+    const { firstPage } = this.#member;
+    if (firstPage === undefined || !this.#worker.isAlive) return;
+    this.#calls.batch(this.#worker, firstPage, (reply) => {
+      if (reply?.kind === "batch" && !reply.batch.isKnown) this.#families.counts.fencedPages += 1;
+    });
+  }
+
   *#call(call: BatchCall): Steps<DemandReply | undefined> {
+    if (call.page?.number === 0) this.#member.firstPage ??= call;
     if (call.page !== undefined) yield* this.#mayStall();
     const reply = yield* waitFor<DemandReply>((resume) => {
       this.#calls.batch(this.#worker, call, resume);
@@ -215,7 +236,7 @@ export class Attempt {
 }
 
 /** The page that follows the cursor of the record. */
-function pageOf({ children }: Member, { pages, cursor = "0" }: Batch, size: number) {
+function pageOf({ children }: Member, { pages, cursor = "0", fence }: Batch, size: number) {
   const end = Number(cursor) + size;
   const items = children.slice(Number(cursor), end).map((child) => ({
     request: requestOf(child),
@@ -223,5 +244,5 @@ function pageOf({ children }: Member, { pages, cursor = "0" }: Batch, size: numb
     ...(child.fate === "doomed" && { delayMs: BigInt(hourMs) }),
     ...(child.fate === "late" && { deadlineMs: 3_000n }),
   }));
-  return { number: pages, items, next: end < children.length ? String(end) : undefined };
+  return { number: pages, fence, items, next: end < children.length ? String(end) : undefined };
 }

@@ -1,5 +1,5 @@
 /** The plans of parents and their children, and the checkers. They see only what workers see. */
-import type { Batch } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { PulledItem } from "../../../sidecar/work/provider/capability-events.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { Promises } from "../replication/checkers.ts";
@@ -32,6 +32,8 @@ export interface Member {
   lastSave?: number;
   /** The queue has confirmed its rejection. */
   hasDied?: boolean;
+  /** The first page that any of its attempts has sent. */
+  firstPage?: BatchCall;
   /** It has gone on after its batch. */
   hasReported?: boolean;
 }
@@ -49,7 +51,15 @@ const leafFates: readonly Fate[] = [
 export class Families {
   readonly members: Member[] = [];
   readonly roots: Member[] = [];
-  readonly counts = { parents: 0, children: 0, saves: 0, fullPages: 0, stalls: 0, cancelled: 0 };
+  readonly counts = {
+    parents: 0,
+    children: 0,
+    saves: 0,
+    fullPages: 0,
+    stalls: 0,
+    cancelled: 0,
+    fencedPages: 0,
+  };
   readonly #random: SeededRandom;
   readonly #promises: Pick<Promises, "losses">;
 

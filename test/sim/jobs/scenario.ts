@@ -133,6 +133,7 @@ function replicated(seed: number, random: SeededRandom, shared: Shared): JobsQue
     requestBytes: 2,
     isEncoded: seed % 32 === 1,
     watchesLate: false,
+    isNearlyFull: seed % 5 !== 3,
     isCrowded: seed % 7 === 5,
     slice: seed % 5 < 2 ? { records: 8, ms: 1 } : { records: undefined, ms: 0 },
     standbys: seed % 4 === 2 ? "on" : "none",

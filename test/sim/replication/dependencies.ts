@@ -35,6 +35,8 @@ export interface Dependencies {
   readonly recordMs: number;
   /** Most items take a few ms and come in bursts, so workers lease ahead. */
   readonly hasShortItems?: boolean;
+  /** Other Demands take so much of each pod that every expendable record is evicted at once. */
+  readonly isNearlyFull?: boolean;
   /** It runs the items that have a kind. Each worker adds itself to `workers`. */
   readonly program?: {
     readonly workers: JobWorker[];

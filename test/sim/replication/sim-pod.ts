@@ -4,6 +4,7 @@ import type { Member, TermRequest } from "../../../sidecar/terms/queue-term.ts";
 import { removedRetentionMs } from "../../../sidecar/terms/term-authority.ts";
 import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
 import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import { chargeOf } from "../../../sidecar/work/core/memory-charge.ts";
 import { Tickets } from "../../../sidecar/work/core/ticket.ts";
 import {
   QueuePod,
@@ -15,6 +16,8 @@ import { type ChannelEnd, ConnectedPod, skewedSchedule } from "./connected-pod.t
 import { contract, demandName, maxFillMessageMs, type Dependencies } from "./dependencies.ts";
 import type { SimDisk } from "./sim-disk.ts";
 import { Ticker } from "./ticker.ts";
+
+const nearlyFull = { limit: chargeOf(1e9, 0), others: chargeOf(8e8, 0), isCritical: false };
 
 /** What a pod does outside the Demand's own pods. */
 export interface PodListener {
@@ -89,7 +92,11 @@ export class SimPod extends ConnectedPod {
       : undefined;
     const components = { self, tickets, random, options: () => options, createQueue, spread };
     const { world, slice } = dependencies;
-    const engine = new QueuePod({ ...components, sliceRecords: slice.records }, disk?.mount());
+    const memory = () => (dependencies.isNearlyFull ? { ...self, ...nearlyFull } : undefined);
+    const engine = new QueuePod(
+      { ...components, memory, sliceRecords: slice.records },
+      disk?.mount(),
+    );
     const paced = {
       begin: engine.begin.bind(engine),
       take: engine.take.bind(engine),

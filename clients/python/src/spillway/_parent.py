@@ -2,13 +2,14 @@
 
 The parent is an ordinary item. Each of its attempts does this:
 
-1. If its entry in the checkpoint has the final counts, it returns them. If it has no entry, it
-   saves one before the first page, so that a parent with children always has a checkpoint.
-2. It looks at the record, unless the entry is new. A record with fewer pages than the entry was
-   lost.
+1. If its entry in the checkpoint has the final counts, it returns them.
+2. It looks at the record. Unless that has a page, it then saves its entry, so that a parent with
+   children always has a checkpoint, and only a live attempt can use the look's fence. A record
+   with fewer pages than the entry was lost.
 3. Until the record is sealed, it reads the page at the *record's* cursor, sends it with the
    record's number, and saves how many pages the queue has acknowledged. It always goes on from the
    record in the response, so a page that a crashed or frozen attempt has added is not repeated.
+   Once it has saved a page, it unpins the record.
 4. If no child is open, it saves the counts, and lets the queue forget the record.
 
 Whenever it cannot go on, because children are open or their queue is full or away, it sleeps for a
@@ -79,9 +80,16 @@ class Parent:
         id, counts = self._saved["id"], {name: getattr(record, name) for name in _COUNTS}
         result = {"id": id, **counts, "wasCancelled": record.was_cancelled}
         yield from self.steps.put({"name": self.name, "batch": self._saved, "result": result})
-        with suppress(SpillwayError):  # Without this, the queue only retains the record for longer.
-            self.demand._producer().call(Call(pb.Call(batch=pb.BatchCall(id=id, is_saved=True))))
+        self._notify(pb.BatchCall(id=id, is_saved=True))
         return self._read_result(result)
+
+    def _notify(self, call: pb.BatchCall) -> None:
+        with suppress(SpillwayError):  # Without this, the queue only retains the record for longer.
+            self.demand._producer().call(Call(pb.Call(batch=call)))
+
+    def _unpin(self, record: pb.Batch) -> None:
+        if record.is_pinned and record.pages > 0:
+            self._notify(pb.BatchCall(id=self._saved["id"], unpins=True))
 
     def _check_arguments(self) -> None:
         is_list = isinstance(self.source, Sequence) and not isinstance(self.source, str | bytes)
@@ -102,8 +110,10 @@ class Parent:
         self.steps.begin_work()
         id = f"{level}.{self.steps.key_of(self.name)}"
         self._saved: dict[str, Any] = {"demand": self.demand.name, "id": id}
+        response = yield from self._send(None, [])
+        # The entry's time makes the sleeps longer, so it is saved even if the look was refused.
         yield from self._update(pages=0, movedEpochMs=self.steps.host.now_epoch_ms())
-        return pb.Batch()
+        return self._record_of(response)
 
     def _look(self, saved: dict[str, Any]) -> Flow[pb.Batch]:
         self._saved = saved
@@ -113,8 +123,9 @@ class Parent:
                 f"{self.demand.name}. Use another name"
             )
         record = self._record_of((yield from self._send(None, [])))
-        if record.pages > saved["pages"]:
+        if record.pages > saved["pages"] or record.HasField("fence"):
             yield from self._update(pages=record.pages)
+        self._unpin(record)
         return record
 
     def _add_page(self, before: pb.Batch) -> Flow[pb.Batch]:
@@ -129,13 +140,27 @@ class Parent:
             else:
                 options = [self._append(page, it, traced.traceparent) for it in requests]
             traced.batch_size = len(page.items)
-            response = yield from self._send(page, options)
+            response = yield from self._send_page(before, page, options)
         if self._needs_smaller_page(response) and requests is None and len(page.items) > 1:
             self._list_page_items = len(page.items) // 2
             return before
         record = self._record_of(response)
         yield from self._update(pages=record.pages, movedEpochMs=self.steps.host.now_epoch_ms())
+        self._unpin(record)
         return record
+
+    def _send_page(
+        self, before: pb.Batch, page: pb.BatchPage, options: list[AddOptions]
+    ) -> Flow[pb.Called | SpillwayError]:
+        """A fenced page is not read again, or a slow source might never be in time."""
+        while before.HasField("fence"):
+            page.fence = before.fence
+            response = yield from self._send(page, options)
+            if isinstance(response, SpillwayError) or response.batch.is_known:
+                return response
+            before = response.batch
+            yield from self._update()
+        return (yield from self._send(page, options))
 
     def _needs_smaller_page(self, response: pb.Called | SpillwayError) -> bool:
         """A page as large as its level's share would wait for the slowest child of the level."""

@@ -263,9 +263,10 @@ describe("one attempt of a parent", () => {
       isClosing: false,
       save: async (bytes: Uint8Array) => void log.push(JSON.parse(String(bytes)).steps[0]),
     };
-    const call = async ({ page, isSaved }: BatchCall) => {
+    const call = async ({ page, isSaved, unpins }: BatchCall) => {
       const sent = page && [page.number, page.items.length, page.next];
-      log.push(sent ?? (isSaved ? "saved" : "look"));
+      if (page?.fence !== undefined) sent?.push(page.fence);
+      log.push(sent ?? (isSaved ? "saved" : unpins ? "unpin" : "look"));
       port.isClosing ||= page !== undefined && page.number === given.closesAtPage;
       return responses.shift() ?? refusal("QUEUE_AWAY");
     };
@@ -281,13 +282,39 @@ describe("one attempt of a parent", () => {
   }
 
   test("saves before its first page, and saves the counts before it says so", async () => {
-    const responses = [record({ pages: 1, isSealed: true })];
+    const responses = [record({}), record({ pages: 1, isSealed: true })];
     const { log, end } = await attempt({ responses });
     const entry = { name: "send", batch: begun };
     expect(end).toEqual({ ...none, id: begun.id });
     const first = { name: "send", batch: { ...begun, pages: 0 } };
-    expect(log).toEqual([first, [0, 0, undefined], entry, { ...entry, result: end }, "saved"]);
+    expect(log).toEqual([
+      "look",
+      first,
+      [0, 0, undefined],
+      entry,
+      { ...entry, result: end },
+      "saved",
+    ]);
   });
+
+  test.each([undefined, { ...begun, pages: 0 }])(
+    "saves before it uses a fence, and before it unpins the record (entry: %o)",
+    async (batch) => {
+      const added = record({ isKnown: true, pages: 1, isSealed: true, open: 1, isPinned: true });
+      const responses = [record({ fence: 4 }), record({ fence: 9 }), added];
+      const unread = [1];
+      const source = () => ({ requests: unread.splice(0) });
+      expect((await attempt({ responses, source, batch })).log).toMatchObject([
+        "look",
+        { batch: { pages: 0 } },
+        [0, 1, undefined, 4],
+        { batch: { pages: 0 } },
+        [0, 1, undefined, 9],
+        { batch: { pages: 1 } },
+        "unpin",
+      ]);
+    },
+  );
 
   test("goes on from the record, which a frozen attempt may have moved", async () => {
     const responses = [record({ pages: 2, cursor: "20" }), record({ pages: 5, cursor: "50" })];
@@ -336,9 +363,9 @@ describe("one attempt of a parent", () => {
   });
 
   test("ends at its next page when its worker is closing", async () => {
-    const responses = [record({ pages: 1, cursor: "1000" })];
+    const responses = [record({}), record({ pages: 1, cursor: "1000" })];
     const { log, end } = await attempt({ responses, source: upTo(1_500), closesAtPage: 0 });
-    expect([log.slice(1), end]).toMatchObject([
+    expect([log.slice(2), end]).toMatchObject([
       [[0, 1_000, "1000"], { batch: begun }],
       { delayMs: 0 },
     ]);
@@ -346,8 +373,12 @@ describe("one attempt of a parent", () => {
 
   test("pages an array by bytes, and sends no page that exceeds a message", async () => {
     const requests = Array(12).fill("x".repeat(1_500_000));
-    expect((await attempt({ responses: [], source: requests })).log[1]).toEqual([0, 2, "2"]);
-    const { log, end } = await attempt({ responses: [], source: () => ({ requests }) });
-    expect([log.length, end]).toMatchObject([1, { code: "PAYLOAD_TOO_LARGE" }]);
+    expect((await attempt({ responses: [record({})], source: requests })).log[2]).toEqual([
+      0,
+      2,
+      "2",
+    ]);
+    const { log, end } = await attempt({ responses: [record({})], source: () => ({ requests }) });
+    expect([log.length, end]).toMatchObject([2, { code: "PAYLOAD_TOO_LARGE" }]);
   });
 });

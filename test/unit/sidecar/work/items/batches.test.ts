@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
+import { chargeOf, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { addPage, callBatch } from "../../../../support/batch-pages.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { FailingOver, recordsOf, restoreAtOnce } from "../../../../support/queue-steps.ts";
@@ -193,7 +193,7 @@ describe("a record", () => {
     expect(look(queue.rig)).toMatchObject({ isKnown: false, pages: 0 });
   });
 
-  test("stays while a child is open, and is not evicted for room", () => {
+  test("stays while a child is open, and is not evicted before its parent could look", () => {
     const rig = new DemandRig();
     addPage(rig, id, 1);
     rig.elapse(30 * dayMs);
@@ -213,6 +213,101 @@ describe("a record", () => {
     queue.take();
     expect(queue.worker.complete().state).toBe("done");
     expect(look(queue.rig)).toMatchObject({ isKnown: false, done: 0, open: 0 });
+  });
+});
+
+describe("when memory is needed", () => {
+  const mebibyte = 1_048_576;
+  const idAt = (index: number) => `1.parent.0.${index}`;
+  const isKnown = (rig: DemandRig, index: number) => callBatch(rig, { id: idAt(index) }).isKnown;
+
+  function endBatches(rig: DemandRig, count: number, last: { isSaved?: true; unpins?: true }) {
+    for (let index = 0; index < count; index++) {
+      expect(addPage(rig, idAt(index), 0).pages).toBe(1);
+      callBatch(rig, { id: idAt(index), ...last });
+      rig.elapse(1);
+    }
+  }
+
+  function squeeze(rig: DemandRig, limitBytes: number, others = noCharge): void {
+    rig.queue.setMemories([{ nodeId: "web-0", limit: chargeOf(limitBytes, 0), others }]);
+    rig.queue.advance(rig.nowMs);
+  }
+
+  test("the oldest saved records make room for new batches, and all for open items", () => {
+    const rig = new DemandRig();
+    rig.limitMemory(mebibyte / 2);
+    endBatches(rig, 700, { isSaved: true });
+    expect([isKnown(rig, 0), isKnown(rig, 699)]).toEqual([false, true]);
+    for (let count = 0; count < 250; count++) rig.add();
+    expect(rig.queue.sequences()).toHaveLength(250);
+  });
+
+  test("saved records go before the dead items of another Demand", () => {
+    const [rig, other] = [new DemandRig(), new FailingOver()];
+    endBatches(rig, 400, { isSaved: true });
+    other.rig.add({}, new Uint8Array(800_000));
+    other.take();
+    other.worker.reject();
+    squeeze(other.rig, mebibyte, rig.queue.charge);
+    squeeze(rig, mebibyte, other.rig.queue.charge);
+    expect([other.rig.list({ state: "dead" }).length, rig.queue.sequences()]).toEqual([1, []]);
+  });
+
+  test("the memory alarm evicts saved records", () => {
+    const rig = new DemandRig();
+    endBatches(rig, 3, { isSaved: true });
+    rig.handle({ type: "memory", isShort: true, dropBytes: 0 });
+    expect(rig.queue.charge).toEqual(noCharge);
+  });
+
+  test("records whose parents have stayed away for an hour keep only an eighth", () => {
+    const queue = new FailingOver();
+    endBatches(queue.rig, 200, { unpins: true });
+    queue.failOver();
+    const { rig } = queue;
+    rig.elapse(59 * minuteMs);
+    squeeze(rig, mebibyte, chargeOf(mebibyte, 0));
+    expect(isKnown(rig, 0)).toBe(true);
+    rig.elapse(minuteMs);
+    expect([isKnown(rig, 70), isKnown(rig, 80)]).toEqual([false, true]);
+  });
+
+  test("a record stays if its parent would not notice the loss", () => {
+    const queue = new FailingOver();
+    endBatches(queue.rig, 1, {});
+    queue.rig.bulk("cancel", { batch: idAt(1) });
+    queue.failOver();
+    queue.rig.elapse(dayMs);
+    squeeze(queue.rig, 0);
+    expect(queue.rig.queue.sequences()).toHaveLength(2);
+  });
+
+  test.each([false, true])("a former parent repeats no evicted page (failover: %s)", (fails) => {
+    const queue = new FailingOver({ queue: { maxItems: 2 } });
+    addPage(queue.rig, idAt(0), 1);
+    const fences = [look(queue.rig).fence];
+    // The refusal makes a record without pages.
+    expect(addPage(queue.rig, id, 1).code).toBe("QUEUE_FULL");
+    fences.push(look(queue.rig).fence);
+    queue.rig.bulk("cancel");
+    addPage(queue.rig, id, 0);
+    callBatch(queue.rig, { id, isSaved: true });
+    squeeze(queue.rig, 0);
+    if (fails) queue.failOver();
+    for (const fence of fences) {
+      expect(addPage(queue.rig, id, 1, { fence })).toMatchObject({ isKnown: false, open: 0 });
+    }
+    const { fence } = callBatch(queue.rig, { id: idAt(1) });
+    expect(addPage(queue.rig, idAt(1), 1, { fence })).toMatchObject({ open: 1 });
+  });
+
+  test("the eviction of older records holds up no first page", () => {
+    const rig = new DemandRig();
+    endBatches(rig, 3, { isSaved: true });
+    const { fence } = look(rig);
+    squeeze(rig, 0);
+    expect(addPage(rig, id, 1, { fence })).toMatchObject({ open: 1 });
   });
 });
 

@@ -1,5 +1,7 @@
 /** The charge of a queue, compared with what its pods really take. */
+import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
+import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
 import { collectGarbage } from "../../../../support/collect-garbage.ts";
@@ -47,6 +49,19 @@ test("the charge returns to nothing when the items and their outcomes are gone",
     rig.give("a", { type: "cancel", call: 99, sequence });
   rig.wait(700_000);
   expect(rig.queue.charge).toEqual(noCharge);
+});
+
+test("a quiescent primary makes room when the pod of its backup needs some", () => {
+  const rig = encodedRig();
+  const batch = create(BatchCallSchema, { id: "1.parent.0.mails", page: {}, isSaved: true });
+  rig.give("a", { type: "batch", call: 99, batch, contractTag: 0 });
+  rig.wait(60_000);
+  expect(rig.pod("c")).toMatchObject({ isQuiescent: true, replicaRecords: 1 });
+  rig.limits.set("c", noCharge);
+  for (let sample = 0; sample < 2; sample++) {
+    rig.give("c", { type: "memory", isShort: false, dropBytes: 0 });
+  }
+  expect(rig.pod("c").replicaRecords).toBe(0);
 });
 
 /** `c` has an old replica of 20 MiB, and has got most of a new one with `changed` other items. */

@@ -262,27 +262,31 @@ class ItemCounts(_message.Message):
     def __init__(self, ready: _Optional[int] = ..., leased: _Optional[int] = ..., delayed: _Optional[int] = ..., done: _Optional[int] = ..., dead: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ...) -> None: ...
 
 class BatchCall(_message.Message):
-    __slots__ = ("id", "page", "is_saved")
+    __slots__ = ("id", "page", "is_saved", "unpins")
     ID_FIELD_NUMBER: _ClassVar[int]
     PAGE_FIELD_NUMBER: _ClassVar[int]
     IS_SAVED_FIELD_NUMBER: _ClassVar[int]
+    UNPINS_FIELD_NUMBER: _ClassVar[int]
     id: str
     page: BatchPage
     is_saved: bool
-    def __init__(self, id: _Optional[str] = ..., page: _Optional[_Union[BatchPage, _Mapping]] = ..., is_saved: bool = ...) -> None: ...
+    unpins: bool
+    def __init__(self, id: _Optional[str] = ..., page: _Optional[_Union[BatchPage, _Mapping]] = ..., is_saved: bool = ..., unpins: bool = ...) -> None: ...
 
 class BatchPage(_message.Message):
-    __slots__ = ("number", "items", "next")
+    __slots__ = ("number", "items", "next", "fence")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     ITEMS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
+    FENCE_FIELD_NUMBER: _ClassVar[int]
     number: int
     items: _containers.RepeatedCompositeFieldContainer[Add]
     next: str
-    def __init__(self, number: _Optional[int] = ..., items: _Optional[_Iterable[_Union[Add, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
+    fence: float
+    def __init__(self, number: _Optional[int] = ..., items: _Optional[_Iterable[_Union[Add, _Mapping]]] = ..., next: _Optional[str] = ..., fence: _Optional[float] = ...) -> None: ...
 
 class Batch(_message.Message):
-    __slots__ = ("is_known", "pages", "cursor", "is_sealed", "was_cancelled", "added", "open", "done", "dead", "cancelled", "expired", "is_saved")
+    __slots__ = ("is_known", "pages", "cursor", "is_sealed", "was_cancelled", "added", "open", "done", "dead", "cancelled", "expired", "is_saved", "fence", "is_pinned")
     IS_KNOWN_FIELD_NUMBER: _ClassVar[int]
     PAGES_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
@@ -295,6 +299,8 @@ class Batch(_message.Message):
     CANCELLED_FIELD_NUMBER: _ClassVar[int]
     EXPIRED_FIELD_NUMBER: _ClassVar[int]
     IS_SAVED_FIELD_NUMBER: _ClassVar[int]
+    FENCE_FIELD_NUMBER: _ClassVar[int]
+    IS_PINNED_FIELD_NUMBER: _ClassVar[int]
     is_known: bool
     pages: int
     cursor: str
@@ -307,7 +313,9 @@ class Batch(_message.Message):
     cancelled: int
     expired: int
     is_saved: bool
-    def __init__(self, is_known: bool = ..., pages: _Optional[int] = ..., cursor: _Optional[str] = ..., is_sealed: bool = ..., was_cancelled: bool = ..., added: _Optional[int] = ..., open: _Optional[int] = ..., done: _Optional[int] = ..., dead: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ..., is_saved: bool = ...) -> None: ...
+    fence: float
+    is_pinned: bool
+    def __init__(self, is_known: bool = ..., pages: _Optional[int] = ..., cursor: _Optional[str] = ..., is_sealed: bool = ..., was_cancelled: bool = ..., added: _Optional[int] = ..., open: _Optional[int] = ..., done: _Optional[int] = ..., dead: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ..., is_saved: bool = ..., fence: _Optional[float] = ..., is_pinned: bool = ...) -> None: ...
 
 class ProduceResponse(_message.Message):
     __slots__ = ("events",)
