@@ -110,6 +110,15 @@ async function brokenFolder(): Promise<FolderContent> {
       if (it.kind === "Demand") it.spec.queue = { durability: "Memory" };
     };
   };
+  const stalled = (name: string) =>
+    demandManifest((it) => {
+      atWeb("narrow")(it);
+      it.metadata.name = name;
+    });
+  const narrow = capabilityManifest((it) => {
+    atWeb("narrow")(it);
+    it.spec.maxDemands = 1;
+  });
   const vanished = demandManifest(named("vanished"));
   const huge = tierManifest((it) => {
     named("huge")(it);
@@ -142,6 +151,9 @@ async function brokenFolder(): Promise<FolderContent> {
       "mistyped.yaml": stringify(capabilityManifest(mistyped)),
       "unknown-kind.yaml": stringify(demandManifest(atWeb("unknown-kind"))),
       "lacking.yaml": stringify(capabilityManifest(atWeb("unknown-kind"))),
+      "stalled-a.yaml": stringify(stalled("stalled-delivery-a")),
+      "stalled-b.yaml": stringify(stalled("stalled-delivery-b")),
+      "narrow.yaml": stringify(narrow),
       "called-off.yaml": stringify(demandManifest(atWeb("called-off"))),
       "leaves.yaml": stringify(capabilityManifest(unused("leaves"))),
       "unshared.yaml": stringify(unshared),
@@ -209,6 +221,16 @@ async function lackKind(): Promise<void> {
     const [item] = (JSON.parse(pulled.text) as { items: { lease: string }[] }).items;
     if (item === undefined) await post(`${path}/items`, {});
     else await post(`/v1/leases/${item.lease}/release`, { unknownKind: true });
+  }
+}
+
+/** A worker may serve only one of two queues. It empties that, and pulls until `up` ends. */
+async function starve(): Promise<void> {
+  for (const queue of ["a", "b"]) await post(`/v1/demands/stalled-delivery-${queue}/items`, {});
+  for (;;) {
+    const pulled = await post("/v1/capabilities/narrow/pull", { wait: "30s" });
+    const { items } = JSON.parse(pulled.text) as { items: { lease: string }[] };
+    for (const { lease } of items) await post(`/v1/leases/${lease}/complete`, {});
   }
 }
 
@@ -289,6 +311,7 @@ beforeAll(async () => {
   await strand();
   up = new UpProcess({ ...places, sidecar, atEnd });
   await up.ready();
+  void starve().catch(() => undefined);
   await lackKind();
   await post("/v1/demands/called-off/pause", {});
   await vanish();

@@ -135,10 +135,7 @@ const attempts: readonly Situation[] = [
     what: "Jobs could run, but a worker that has had free slots for a minute gets none of them.",
     says: { status: ["DELIVERY_STALLED", "has had free slots"] },
     next: "`spillway explain` says why a ready job waits. Raise `maxDemands` if the worker has more queues to serve than that. If you find no cause, restart the worker's pod and report a bug.",
-    reproducedBy: {
-      file: "test/unit/cli/inspect/work-status.stalls.test.ts",
-      test: "items that could run beside a free worker are a problem after a minute",
-    },
+    reproducedBy: "folder",
   },
   {
     name: "stalled-batch",
