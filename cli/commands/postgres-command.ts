@@ -4,7 +4,13 @@ import { dropSql, schemaSql, schemaVersion } from "../../sidecar/work/postgres/i
 import { exitCode } from "../exit-code.ts";
 import type { CommandContext } from "./command-context.ts";
 
-interface SchemaFlags {
+const ownerHelp = "trust this role to own the schema, if you log in as another";
+
+interface OwnerFlag {
+  readonly owner?: string;
+}
+
+interface SchemaFlags extends OwnerFlag {
   readonly from: number;
   readonly applicationRole?: readonly string[];
   readonly sidecarRole?: readonly string[];
@@ -24,19 +30,23 @@ export function postgresCommand(program: Command, { onDone }: CommandContext): v
     .option("--from <version>", "the version that the database has; 0 for none", parseVersion, 0)
     .option("--application-role <role...>", "let these roles call spillway.add")
     .option("--sidecar-role <role...>", "let sidecars connect as these roles")
-    .action(({ from, applicationRole = [], sidecarRole = [] }: SchemaFlags) => {
-      print(schemaSql({ from, applicationRoles: applicationRole, sidecarRoles: sidecarRole }));
+    .option("--owner <role>", ownerHelp)
+    .action(({ from, owner, applicationRole = [], sidecarRole = [] }: SchemaFlags) => {
+      print(
+        schemaSql({ from, owner, applicationRoles: applicationRole, sidecarRoles: sidecarRole }),
+      );
     });
   postgres
     .command("drop")
     .description("Print the SQL that deletes all rows of a Demand. Delete the Demand first.")
     .argument("<demand>", "name of the Demand")
-    .action((demand: string) => print(dropSql(demand)));
+    .option("--owner <role>", ownerHelp)
+    .action((demand: string, { owner }: OwnerFlag) => print(dropSql(demand, owner)));
 }
 
 function parseVersion(text: string): number {
   if (/^\d+$/.test(text) && Number(text) <= schemaVersion) return Number(text);
   throw new InvalidArgumentError(
-    `It must be from 0 to ${schemaVersion}. \`select spillway.version()\` shows it.`,
+    `It must be from 0 to ${schemaVersion}. A sidecar that needs a newer schema names it.`,
   );
 }

@@ -75,11 +75,11 @@ export class PostgresServer {
     return `postgres://${user}:${postgresPassword}@127.0.0.1:${this.port}/${database}`;
   }
 
-  /** Its connections are the superuser's, and end with the server. */
+  /** Its connections are the superuser's, see no planted name, and end with the server. */
   poolOf(database = "postgres"): pg.Pool {
     const pool =
       this.#pools.get(database) ??
-      new pg.Pool({ connectionString: this.uriOf(database) })
+      new pg.Pool({ connectionString: this.uriOf(database), options: "-c search_path=public" })
         .on("error", () => undefined)
         .on("connect", (client) => client.on("error", () => undefined));
     this.#pools.set(database, pool);
@@ -91,6 +91,21 @@ export class PostgresServer {
     await this.poolOf().query(`create database ${name}`);
     await this.poolOf(name).query(schemaSql({ from: 0, applicationRoles: [], sidecarRoles: [] }));
     return name;
+  }
+
+  /** The same, but the names of planted-names.sql are there before the schema. */
+  async createHostileDatabase(name: string): Promise<string> {
+    await this.poolOf().query(`create database ${name}`);
+    await this.run(name, readFileSync(join(import.meta.dirname, "planted-names.sql"), "utf8"));
+    await this.run(name, schemaSql({ from: 0, applicationRoles: [], sidecarRoles: [] }));
+    return name;
+  }
+
+  /** Runs SQL on a new connection, which has the settings of its database. */
+  async run(database: string, text: string, user?: string): Promise<void> {
+    const client = new pg.Client(this.uriOf(database, user));
+    await client.connect();
+    await client.query(text).finally(() => client.end());
   }
 
   /** Writes a file that only the server may read. @returns its path. */

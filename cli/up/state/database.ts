@@ -13,9 +13,12 @@ export async function prepareDatabase({ postgres, folder, demands }: LoadedFolde
   if (postgres === undefined) return;
   const database = new Database(postgres, folder.namespace, realTimers);
   try {
-    const found = await database.rows.query("select from pg_namespace where nspname = 'spillway'");
-    if (found.length === 0) {
-      await database.rows.query(schemaSql({ from: 0, applicationRoles: [], sidecarRoles: [] }));
+    const [missing] = await database.rows.query<{ owner: string }>(
+      "select current_user as owner where pg_catalog.to_regnamespace('spillway') is null",
+    );
+    if (missing !== undefined) {
+      const roles = { applicationRoles: [], sidecarRoles: [], owner: missing.owner };
+      await database.rows.query(schemaSql({ from: 0, ...roles }));
     }
     for (const { resource } of demands) {
       const { durability, deadline } = resource.spec.queue;

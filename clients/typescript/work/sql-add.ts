@@ -20,11 +20,20 @@ export const noUniqueKeys: Refusal = {
     "durability Replicated.",
 };
 
-/** Durations count from the database's clock. Source: sidecar/work/postgres/sql/adds.sql. */
-const statement = `select spillway.add($1::text, $2::text::jsonb, $3::int,
-  coalesce(to_timestamp($4::float8 / 1000), clock_timestamp() + $5::float8 * interval '1 ms'),
-  clock_timestamp() + $6::float8 * interval '1 ms', $7::text, $8::text, $9::text, $10::text,
-  kind => $11::text, max_attempts => $12::int) as id`;
+/**
+ * Durations count from the database's clock. Source: sidecar/work/postgres/sql/adds.sql.
+ * Every name is qualified, because another role may be able to write to the search_path.
+ */
+const statement = `select spillway.add(
+  $1::pg_catalog.text, $2::pg_catalog.text::pg_catalog.jsonb, $3::int,
+  coalesce(
+    pg_catalog.to_timestamp($4::float operator(pg_catalog./) 1000),
+    pg_catalog.clock_timestamp() operator(pg_catalog.+)
+      ($5::float operator(pg_catalog.*) interval '1 ms')),
+  pg_catalog.clock_timestamp() operator(pg_catalog.+)
+    ($6::float operator(pg_catalog.*) interval '1 ms'),
+  $7::pg_catalog.text, $8::pg_catalog.text, $9::pg_catalog.text, $10::pg_catalog.text,
+  kind => $11::pg_catalog.text, max_attempts => $12::int) as id`;
 
 /** What a missing schema or grant needs, by SQLSTATE. */
 const remedies: Readonly<Record<string, string>> = {

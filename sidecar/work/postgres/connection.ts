@@ -13,7 +13,7 @@ const bigintType = 20;
 /**
  * One connection, which is opened when it is needed. Its statements run one after the other. Each
  * is unnamed and leaves no state behind, so PgBouncer's transaction mode works, and a frozen pod
- * leaves no transaction open.
+ * leaves no transaction open. A statement must qualify every name, and schema.ts says why.
  */
 export class Connection {
   readonly #files: AddressFiles;

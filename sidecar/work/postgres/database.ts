@@ -56,13 +56,14 @@ export class Database {
     this.upkeep = new Connection(files, timers, upkeepTimeoutMs, moveAll);
     this.claims = new Batches(
       this.rows,
-      `select spillway.claim(id, node, incarnation, term, "waitMs") as result from
-        jsonb_to_recordset($1) as c (id int, node text, incarnation int8, term int8, "waitMs" float8)`,
+      `select spillway.claim(id, node, incarnation, term, "waitMs") as result
+        from pg_catalog.jsonb_to_recordset($1)
+          as c (id int, node pg_catalog.text, incarnation bigint, term bigint, "waitMs" float)`,
     );
     this.surveys = new Batches(
       this.#polls,
       `select spillway.survey(id, cursors, most) as result
-        from jsonb_to_recordset($1) as s (id int, cursors jsonb, most int)`,
+        from pg_catalog.jsonb_to_recordset($1) as s (id int, cursors pg_catalog.jsonb, most int)`,
     );
   }
 
@@ -72,9 +73,10 @@ export class Database {
    */
   async register(demand: string, deadlineMs: number | undefined): Promise<Registration> {
     const [server] = await this.rows.query<Server>(
-      `select current_setting('server_version_num')::int / 10000 as release,
-        current_setting('server_encoding') as encoding,
-        current_setting('transaction_isolation') as isolation, spillway.version()`,
+      `select
+        pg_catalog.current_setting('server_version_num')::int operator(pg_catalog./) 10000 as release,
+        pg_catalog.current_setting('server_encoding') as encoding,
+        pg_catalog.current_setting('transaction_isolation') as isolation, spillway.version()`,
     );
     const problem = server && serverProblem(server);
     if (problem !== undefined) throw this.#setUp(problem);

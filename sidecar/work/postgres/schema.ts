@@ -1,4 +1,18 @@
-/** The SQL that a person, or `spillway up`, runs. Sidecars run no DDL. */
+/**
+ * The SQL that a person, or `spillway up`, runs. Sidecars run no DDL.
+ *
+ * No name may resolve through the `search_path` of a connection. The application's role usually
+ * owns the database, so it can put its own functions, operators and types before those of
+ * `pg_catalog`, and they would run with the rights of the caller (CVE-2018-1058).
+ *
+ * - The SQL of this file sets the path for its transaction. Tables, views and functions in the
+ *   language `sql` bind their names at that time.
+ * - PL/pgSQL binds names when it runs, so sql/settings.sql gives a path to each such function that
+ *   is called from outside.
+ * - Sidecars and clients qualify every name, operators included. They cannot set the path, because
+ *   their connection may be PgBouncer's or the program's. Keywords such as `int`, `bigint`,
+ *   `float`, `interval` and `coalesce` are not looked up.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -14,33 +28,51 @@ export interface SchemaOptions {
   /** The roles that may call `spillway.add`, and those of the sidecars. The owner needs neither. */
   readonly applicationRoles: readonly string[];
   readonly sidecarRoles: readonly string[];
+  /** A role that is trusted to own the schema, although it lacks the rights of who runs the SQL. */
+  readonly owner?: string | undefined;
 }
 
 /** One transaction that brings a database to `schemaVersion`. */
-export function schemaSql({ from, applicationRoles, sidecarRoles }: SchemaOptions): string {
-  // A build copies the folder beside the chunks.
-  const read = (name: string) => readFileSync(join(import.meta.dirname, `sql/${name}.sql`), "utf8");
+export function schemaSql({ from, applicationRoles, sidecarRoles, owner }: SchemaOptions): string {
   const grant = (what: string) => (role: string) =>
     `grant usage on schema spillway to ${identifier(role)};\n` +
     `grant execute on ${what} to ${identifier(role)};\n`;
-  return [
-    "begin;\n",
+  return transaction(owner, [
     ...(from === 0 ? files.map(read) : []),
     ...applicationRoles.map(grant("function spillway.add")),
     ...sidecarRoles.map(grant("all functions in schema spillway")),
+  ]);
+}
+
+/** One transaction that deletes a Demand with all its rows. Its other tables follow by cascade. */
+export function dropSql(demand: string, owner?: string): string {
+  const name = literal(demand);
+  return transaction(owner, [
+    `delete from spillway.items where demand = (select id from spillway.demands where name = ${name});\n`,
+    `delete from spillway.demands where name = ${name};\n`,
+  ]);
+}
+
+function transaction(owner: string | undefined, statements: readonly string[]): string {
+  return [
+    "begin;\n",
+    "set local search_path = pg_catalog, pg_temp;\n",
+    `set local spillway.owner = ${literal(owner ?? "")};\n`,
+    read("owner"),
+    ...statements,
+    // A tool for migrations may go on in the same transaction.
+    "set local search_path to default;\n",
     "commit;\n",
   ].join("");
 }
 
-/** One transaction that deletes a Demand with all its rows. Its other tables follow by cascade. */
-export function dropSql(demand: string): string {
-  const name = `'${demand.replaceAll("'", "''")}'`;
-  return (
-    "begin;\n" +
-    `delete from spillway.items where demand = (select id from spillway.demands where name = ${name});\n` +
-    `delete from spillway.demands where name = ${name};\n` +
-    "commit;\n"
-  );
+function read(name: string): string {
+  // A build copies the folder beside the chunks.
+  return readFileSync(join(import.meta.dirname, `sql/${name}.sql`), "utf8");
+}
+
+function literal(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`;
 }
 
 function identifier(name: string): string {

@@ -241,8 +241,9 @@ export class Upkeep {
     const atMs = this.#components.clock.nowMs();
     const { id } = await this.#table.registration();
     const [row] = await this.#table.database.upkeep.query<{ counts: Counts; tookMs: number }>(
-      `select counts, spillway.in_ms(clock_timestamp() - statement_timestamp()) as "tookMs"
-        from ${callOf(name, [id, ...values])} counts`,
+      `select counts, spillway.in_ms(
+          pg_catalog.clock_timestamp() operator(pg_catalog.-) pg_catalog.statement_timestamp()
+        ) as "tookMs" from ${callOf(name, [id, ...values])} counts`,
       [id, ...values],
     );
     return row && { ...row, atMs };

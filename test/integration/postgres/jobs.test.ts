@@ -115,7 +115,7 @@ const ticketsOf = (items: Json[]): string[] => items.map(({ ticket }) => ticket)
 skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
   beforeAll(async () => {
     server = await PostgresServer.start();
-    const uri = server.uriOf(await server.createDatabase("shop"));
+    const uri = server.uriOf(await server.createHostileDatabase("shop"));
     const plan = { demands, concurrency: 8, nodes: { a: uri, b: uri, worker: undefined } };
     nodes = await PostgresNodes.start(plan);
     for (const name of Object.keys(demands)) await nodes.primaryOf(name);

@@ -82,7 +82,7 @@ function expectCounts(demand: Name, counts: Json): Promise<unknown> {
 skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
   beforeAll(async () => {
     server = await PostgresServer.start();
-    const uri = server.uriOf(await server.createDatabase("shop"));
+    const uri = server.uriOf(await server.createHostileDatabase("shop"));
     const plan = { demands, concurrency: 8, files: { "images.proto": imagesProto } };
     nodes = await PostgresNodes.start({ ...plan, nodes: { a: uri, b: uri, worker: undefined } });
     for (const name of Object.keys(demands)) await nodes.primaryOf(name);

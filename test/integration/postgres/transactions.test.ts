@@ -5,6 +5,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { DurationSchema } from "@bufbuild/protobuf/wkt";
+import pg from "pg";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { Demand } from "../../../clients/typescript/index.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -60,7 +61,8 @@ tickets.append(asyncio.run(add()))
 
 url = psycopg.conninfo.conninfo_to_dict(uri)
 database = {"ENGINE": "django.db.backends.postgresql", "NAME": url.pop("dbname")}
-settings.configure(DATABASES={"default": database | {k.upper(): v for k, v in url.items()}})
+url["time_zone"] = psycopg.connect(uri).info.parameter_status("TimeZone")  # set_config is planted
+settings.configure(USE_TZ=True, DATABASES={"default": database | {k.upper(): v for k, v in url.items()}})
 from django.db import connection, transaction
 for request, refused in ((1, {"idempotency_key": "i"}), (1, {"unique_key": "u"}), (chr(0), {})):
     try:
@@ -77,15 +79,16 @@ print(json.dumps([tickets, codes]))
 skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
   beforeAll(async () => {
     server = await PostgresServer.start();
-    const pool = server.poolOf(await server.createDatabase("shop"));
+    const pool = server.poolOf(await server.createHostileDatabase("shop"));
     await pool.query("select spillway.register('mails', 'shop', null)");
   });
 
   afterAll(() => server.remove());
 
   test("of TypeScript is a row with its options if that commits, and needs no sidecar", async () => {
-    const client = await server.poolOf("shop").connect();
-    onTestFinished(() => client.release());
+    const client = new pg.Client(server.uriOf("shop"));
+    await client.connect();
+    onTestFinished(() => client.end());
     const mails = new Demand("mails");
     await client.query("begin");
     await mails.addInTransaction(client, "rolled back");

@@ -12,10 +12,17 @@ from spillway._errors import SpillwayError
 from spillway.app.v1 import work_pb2 as pb
 
 # Durations count from the database's clock. Source: sidecar/work/postgres/sql/adds.sql.
-STATEMENT = """select spillway.add(%s::text, %s::text::jsonb, %s::int,
-  coalesce(to_timestamp(%s::float8 / 1000), clock_timestamp() + %s::float8 * interval '1 ms'),
-  clock_timestamp() + %s::float8 * interval '1 ms', %s::text, %s::text, %s::text, %s::text,
-  kind => %s::text, max_attempts => %s::int) as id"""
+# Every name is qualified, because another role may be able to write to the search_path.
+STATEMENT = """select spillway.add(
+  %s::pg_catalog.text, %s::pg_catalog.text::pg_catalog.jsonb, %s::int,
+  coalesce(
+    pg_catalog.to_timestamp(%s::float operator(pg_catalog./) 1000),
+    pg_catalog.clock_timestamp() operator(pg_catalog.+)
+      (%s::float operator(pg_catalog.*) interval '1 ms')),
+  pg_catalog.clock_timestamp() operator(pg_catalog.+)
+    (%s::float operator(pg_catalog.*) interval '1 ms'),
+  %s::pg_catalog.text, %s::pg_catalog.text, %s::pg_catalog.text, %s::pg_catalog.text,
+  kind => %s::pg_catalog.text, max_attempts => %s::int) as id"""
 
 _FIELDS = (
     "priority",

@@ -1,0 +1,79 @@
+/**
+ * The owner of a database cannot run code as the administrator who uses our SQL. The statements of
+ * sidecars and clients meet planted names in jobs.test.ts, queue.test.ts and transactions.test.ts.
+ */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { LoadedFolder } from "../../../cli/up/load/load-folder.ts";
+import { prepareDatabase } from "../../../cli/up/state/database.ts";
+import { dropSql, schemaSql } from "../../../sidecar/work/postgres/index.ts";
+import {
+  hasPostgres,
+  needsPostgres,
+  postgresPassword,
+  PostgresServer,
+} from "../../support/postgres-server.ts";
+import { skipUnless } from "../../support/skip-unless.ts";
+
+const roles = { applicationRoles: ["shop"], sidecarRoles: ["sidecars"] };
+
+let server: PostgresServer;
+
+skipUnless(hasPostgres(), needsPostgres)("the owner of a database", () => {
+  beforeAll(async () => {
+    server = await PostgresServer.start();
+    await server.run("postgres", `create role shop login password '${postgresPassword}'`);
+    await server.run("postgres", "create role sidecars");
+    await server.createHostileDatabase("planted");
+  });
+
+  afterAll(() => server.remove());
+
+  test.each(["now()", "format('%s', 1)", "count(*)", "1 + 1", "'a'::text", "from pg_class"])(
+    "has planted a name that makes `select %s` fail",
+    async (text) => {
+      await server.run("postgres", `select ${text}`);
+      await expect(server.run("planted", `select ${text}`)).rejects.toThrow();
+    },
+  );
+
+  test("gets no planted name into the schema, its grants, a drop, or spillway up", async () => {
+    await server.run("planted", "drop schema spillway cascade");
+    const postgres = { uriFile: server.writeFile("db.uri", server.uriOf("planted")) };
+    const folder = { postgres, folder: { namespace: "shop" }, demands: [] };
+    await prepareDatabase(folder as unknown as LoadedFolder);
+    await server.run("planted", schemaSql({ ...roles, from: 1 }) + dropSql("mails"));
+    const { rows } = await server.poolOf("planted").query(
+      `select own.identity from pg_depend, pg_identify_object(classid, objid, 0) own,
+        pg_identify_object(refclassid, refobjid, 0) used
+      where used.schema = 'planted' and own.identity ~ 'spillway'
+      union all
+      select proname from pg_proc where pronamespace = 'spillway'::regnamespace and prosecdef
+        and array_position(proconfig, 'search_path=pg_catalog, pg_temp') is null`,
+    );
+    expect(rows).toEqual([]);
+  });
+
+  test("cannot pass its own schema off as ours, unless it is named as the owner", async () => {
+    await server.run("postgres", "create database early owner shop");
+    await server.run("early", schemaSql({ ...roles, from: 0 }), "shop");
+    for (const text of [dropSql("mails"), ...[0, 1].map((from) => schemaSql({ ...roles, from }))]) {
+      await expect(server.run("early", text)).rejects.toMatchObject({ code: "SW002" });
+    }
+    await server.run("early", schemaSql({ ...roles, from: 1, owner: "shop" }));
+    await server.run("early", dropSql("mails", "shop"));
+  });
+
+  test("cannot make the administrator create the schema in its name", async () => {
+    await server.run("postgres", "create database disguised owner shop");
+    await server.run("disguised", "alter database disguised set role = shop", "shop");
+    const installed = server.run("disguised", schemaSql({ ...roles, from: 0 }));
+    await expect(installed).rejects.toMatchObject({ code: "SW002" });
+  });
+
+  test("finds its own tables again after our SQL, within the same migration", async () => {
+    await server.run("postgres", "create database migrated owner shop");
+    const ours = schemaSql({ ...roles, from: 0 }).replaceAll(/^(begin|commit);$/gm, "");
+    const migration = `create table versions (); ${ours} select from versions`;
+    await expect(server.run("migrated", migration, "shop")).resolves.toBeUndefined();
+  });
+});
