@@ -41,6 +41,10 @@ export function readAddress({ uriFile, caFile }: AddressFiles): Address {
   if (host === "" || /[@#]/.test(url.pathname + url.search + url.hash)) {
     throw invalid(`is malformed. ${form}`);
   }
+  // So would a parameter that follows the wrong separator, as in `/shop&password=…`.
+  if ([host, name === "" ? user : url.pathname].some((it) => it?.includes("="))) {
+    throw invalid(`has a = in its host or in the name of its database. ${form}`);
+  }
   // The name is not shown, because it could be a part of the password.
   if ([...url.searchParams.keys()].some((it) => it !== "sslmode" && it !== "host")) {
     throw invalid("has a parameter other than sslmode and host. Remove it. A CA goes into ca.crt");
