@@ -10,6 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname } from "node:path";
+import { crc32 } from "node:zlib";
 import { create, fromJson, fromJsonString, toJson } from "@bufbuild/protobuf";
 import { StructSchema } from "@bufbuild/protobuf/wkt";
 import {
@@ -88,12 +89,17 @@ function isValidEpoch({ number, members, next }: Epoch): boolean {
 export function readAcceptorFile(file: string): AcceptorState | undefined {
   if (!existsSync(file)) return undefined;
   try {
-    const { format = formatVersion, ...json } = toJson(
-      StructSchema,
-      fromJsonString(StructSchema, readFileSync(file, "utf8")),
-    );
-    if (format === formatVersion) return acceptorStateOf(fromJson(AcceptorSchema, json));
-    throw new UnknownFormatError(file, JSON.stringify(format), [formatVersion]);
+    const {
+      format = formatVersion,
+      checksum,
+      ...json
+    } = toJson(StructSchema, fromJsonString(StructSchema, readFileSync(file, "utf8")));
+    if (format !== formatVersion) {
+      throw new UnknownFormatError(file, JSON.stringify(format), [formatVersion]);
+    }
+    // A damaged epoch would spread to the healthy nodes.
+    if (checksum !== crc32(JSON.stringify(json))) throw new Error("its checksum is wrong");
+    return acceptorStateOf(fromJson(AcceptorSchema, json));
   } catch (cause) {
     if (cause instanceof UnknownFormatError) throw new NodeError("START_FAILED", cause.message);
     const message =
@@ -106,7 +112,9 @@ export function readAcceptorFile(file: string): AcceptorState | undefined {
 /** Replaces the file atomically, and flushes it. @throws the file system's error. */
 export function writeAcceptorFile(file: string, acceptor: Acceptor): void {
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-  const fields = Object.assign({ format: formatVersion }, toJson(AcceptorSchema, acceptor));
+  const state = toJson(AcceptorSchema, acceptor);
+  const checksum = crc32(JSON.stringify(state));
+  const fields = Object.assign({ format: formatVersion, checksum }, state);
   const json = JSON.stringify(fields, undefined, 2);
   writeFileSync(`${file}.new`, `${json}\n`, { mode: 0o600, flush: true });
   renameSync(`${file}.new`, file);

@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { create, toBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
@@ -26,6 +26,16 @@ test("the acceptor's saved promises survive a restart, and a damaged file is ref
   expect(readAcceptorFile(file)).toEqual(state);
   writeFileSync(file, "{");
   expect(() => readAcceptorFile(file)).toThrow(file);
+});
+
+test("a file in which a number or a name has changed is refused", () => {
+  const file = join(temporaryFolder(), "logins.json");
+  writeAcceptorFile(file, acceptorMessageOf({ epoch, isVoter: true }));
+  const text = readFileSync(file, "utf8");
+  for (const damaged of [text.replace('"number": 3', '"number": 7'), text.replace('"b"', '"f"')]) {
+    writeFileSync(file, damaged);
+    expect(() => readAcceptorFile(file)).toThrow(file);
+  }
 });
 
 test("the file of a later release is refused, without the advice to delete it", () => {
