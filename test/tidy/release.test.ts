@@ -109,6 +109,19 @@ describe("the release workflow", () => {
     expect(JSON.stringify(running)).not.toMatch(/"(if|continue-on-error)":/);
   });
 
+  test("pins the actions of its build by commit, and so does every job that may write", () => {
+    const writers = workflows.flatMap(({ jobs, permissions }) =>
+      Object.values(jobs).filter((it) =>
+        /write/.test(JSON.stringify(it.permissions ?? permissions)),
+      ),
+    );
+    expect(writers).toContain(publish);
+    const steps = [...Object.values(others), ...writers].flatMap((it) => it.steps ?? []);
+    for (const action of steps.flatMap(({ uses }) => uses ?? [])) {
+      expect(action, "A tag can be moved. Name its commit.").toMatch(/@[0-9a-f]{40}$/);
+    }
+  });
+
   test("installs and builds nothing in the job that publishes", () => {
     expect(publish?.steps?.flatMap(({ run }) => run ?? [])).toEqual([
       'node tools/release/publish.ts "$RUNNER_TEMP/release"',
