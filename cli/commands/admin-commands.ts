@@ -92,7 +92,7 @@ function changeCommand(program: Command, { host, onDone }: CommandContext, actio
     .argument("[words...]", "the folder, and the name of the Demand or the ticket of one item")
     .addOption(new Option("--state <state>", stateHelp).choices(states));
   addFilterOptions(command)
-    .option("--all", "needed if no option chooses items")
+    .option("--all", 'needed if no option chooses items, or if one is ""')
     .option("--limit <count>", "most items to change, the oldest of each pod first", (text) =>
       parseCount(text, maxLimit),
     )
@@ -125,7 +125,12 @@ function flagProblem(action: Action, flags: ChangeFlags, isTicket: boolean): str
     return "a ticket names one item. Leave out the options that choose or count items";
   }
   if (flags.withBatches) return "--with-batches needs the ticket of a parent";
-  if (hasFilter || flags.all || flags.dryRun) return undefined;
+  if (flags.all || flags.dryRun) return undefined;
+  if (flags.kind === "" || flags.fairnessKey === "") {
+    const option = flags.kind === "" ? "--kind" : "--fairness-key";
+    return `${option} is empty. Give it a value, or add --all to ${action} the items without one`;
+  }
+  if (hasFilter) return undefined;
   return `no option chooses items. Say which to ${action}, for example with --kind, or add --all`;
 }
 

@@ -142,7 +142,10 @@ function wrongToken({ headers }: FastifyRequest, token: string): Failure | undef
   return { kind: "unauthorized", message };
 }
 
-function unsafeChange({ headers }: FastifyRequest): Failure | undefined {
+function unsafeChange({ headers, url }: FastifyRequest): Failure | undefined {
+  if (url.includes("?")) {
+    return { kind: "invalid", message: "A change takes no query. Put its fields into the body." };
+  }
   const isJson = /^application\/json\s*(;|$)/i.test(headers["content-type"] ?? "");
   if (headers.origin !== undefined && isJson) return undefined;
   return { kind: "forbidden", message: "A change needs the header Origin and a JSON body." };

@@ -57,7 +57,8 @@ def test_a_filter_selects_what_is_counted_listed_and_cancelled(queue: Queue) -> 
     assert demand.cancel_many(ids=ids[:1]).changed == 1
     assert demand.cancel_many(fairness_key="ann", limit=2).changed == 2
     assert demand.counts() == ItemCounts(3, 0, 0, 0, 0, 3, 0)
-    assert demand.cancel_many(all=True).changed == 3
+    assert demand.cancel_many(kind="", all=True).changed == 1
+    assert demand.cancel_many(all=True).changed == 2
 
 
 def test_a_doubtful_filter_changes_nothing(queue: Queue) -> None:
@@ -65,6 +66,8 @@ def test_a_doubtful_filter_changes_nothing(queue: Queue) -> None:
     doubtful: list[dict[str, Any]] = [
         {},
         {"all": False},
+        {"kind": ""},
+        {"kind": "mail", "fairness_key": ""},
         {"kind": "mail", "batch_id": None},
         {"kind": "mail", "ids": []},
         {"ids": "one"},

@@ -59,7 +59,7 @@ export interface ItemFilter {
   readonly olderThanMs?: number;
   /** The ids of 1 to 1,000 items. */
   readonly ids?: readonly string[];
-  /** Confirms an empty filter in a call that changes items. */
+  /** Confirms an empty filter, `kind` or `fairnessKey` in a call that changes items. */
   readonly all?: boolean;
 }
 

@@ -48,6 +48,7 @@ export function createServer(
   new LazyValidators().attach(app);
   app.setSerializerCompiler(() => (data) => JSON.stringify(data));
   installErrorHandlers(app, components);
+  refuseUnreadQueries(app);
   disconnectSlowReaders(app, components);
   return app;
 }
@@ -78,6 +79,24 @@ function installErrorHandlers(app: FastifyInstance, { logger }: ServerComponents
       `No route has the method ${request.method} and this path. ` +
       "The application interface lists its own at GET /v1/openapi.json.";
     return sendProblem(reply, { code: "UNKNOWN_ROUTE", detail });
+  });
+}
+
+/**
+ * A route that ignored a query would do more than its caller meant, as in `cancel?kind=digest`.
+ * Probes and metrics are outside `/v1`, and their callers may add parameters of their own.
+ */
+function refuseUnreadQueries(app: FastifyInstance): void {
+  app.addHook("preValidation", (request, reply, done) => {
+    const [name] = Object.keys(request.query ?? {});
+    if (name === undefined) return done();
+    const { url, schema } = request.routeOptions;
+    if (!url?.startsWith("/v1/") || schema?.querystring !== undefined) return done();
+    const fieldPath = `query.${name.slice(0, 200)}`;
+    const detail =
+      `${fieldPath} is not known, because this route takes no query. ` +
+      "Remove it, or move it to the body or the header that the route has for it.";
+    void sendProblem(reply, { code: "INVALID_ARGUMENT", detail, fieldPath });
   });
 }
 

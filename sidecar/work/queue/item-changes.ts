@@ -85,7 +85,19 @@ export function validateBulk(bulk: Bulk): WorkRefusal | undefined {
   if (restart === true && (action !== "redrive" || state === "delayed")) {
     return invalid("restart is only for the redrive of dead items. Leave it out.");
   }
-  if (all === true || Object.values(filter).some((it) => it !== undefined)) return undefined;
+  return all === true ? undefined : unconfirmedRefusal(bulk);
+}
+
+/** Refuses the filters that a variable without a value can produce. */
+function unconfirmedRefusal({ action, filter }: Bulk): WorkRefusal | undefined {
+  const label = (["kind", "fairnessKey"] as const).find((it) => filter[it] === "");
+  if (label !== undefined) {
+    return invalid(
+      `${label} is empty, which would ${action} the items without one. ` +
+        "Give it a value, or confirm it with all.",
+    );
+  }
+  if (Object.values(filter).some((it) => it !== undefined)) return undefined;
   return invalid(`The filter is empty. Name what to ${action}, or confirm it with all.`);
 }
 

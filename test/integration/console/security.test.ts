@@ -97,6 +97,11 @@ test("a change needs POST, Origin and JSON", async () => {
   await expectRefused([...other("GET"), ...other("PUT")], 404);
 });
 
+test("a change with a query is refused", async () => {
+  const calls = changes().map((call) => ({ ...call, path: `${call.path}?kind=digest` }));
+  await expectRefused(calls, 400);
+});
+
 test("bad input is refused, and the console keeps running", async () => {
   const tooMany = JSON.stringify({ action: "cancel", tickets: Array(101).fill(ticket) });
   const bodies = ["{", "null", '{"__proto__":{}}', tooMany];

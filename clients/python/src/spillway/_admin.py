@@ -56,7 +56,7 @@ class ItemFilter(TypedDict, total=False):
     ids: Collection[str] | None
     """The ids of 1 to 1,000 tickets."""
     all: bool | None
-    """True confirms that a call without another field shall change all items."""
+    """True confirms an empty filter, `kind` or `fairness_key` in a call that changes items."""
 
 
 class Admin:

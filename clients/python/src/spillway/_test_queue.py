@@ -184,6 +184,14 @@ class Queues:
         if action != "count" and not (fields or bulk.all):
             message = f"The filter is empty. Name what to {action}, or confirm it with all."
             raise SpillwayError("INVALID_ARGUMENT", message)
+        for given, value in bulk.filter.ListFields():
+            is_label = given.name in ("kind", "fairness_key")
+            if is_label and value == "" and action != "count" and not bulk.all:
+                raise SpillwayError(
+                    "INVALID_ARGUMENT",
+                    f"{given.name} is empty, which would {action} the items without one. "
+                    "Give it a value, or confirm it with all.",
+                )
         if action == "cancel" and fields == ["batch"] and not bulk.HasField("limit"):
             self._seal(name, bulk.filter.batch)
         items = [it for it in self.items if self._matches(it, name, bulk.filter)]

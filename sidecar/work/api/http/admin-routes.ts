@@ -60,7 +60,10 @@ const changeFields = {
     items: ticketSchema,
     description: "Only these items.",
   },
-  all: { type: "boolean", description: "Confirms an empty filter, which is refused otherwise." },
+  all: {
+    type: "boolean",
+    description: "Confirms an empty filter, `kind` or `fairnessKey`, which is refused otherwise.",
+  },
   limit: { ...count, description: "The most items that this call changes. Default: no limit." },
   ...sliceFields,
 } as const;

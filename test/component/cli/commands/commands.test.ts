@@ -71,6 +71,8 @@ test.each([
   [["redrive", "a"], "FOLDER (or -n NAMESPACE) DEMAND"],
   [["redrive", "a", "b", "--all", "--limit", "-1"], facts("-1", "whole number")],
   [["cancel", "a", "b", "--limit", "5"], "--all"],
+  [["cancel", "a", "b", "--kind", ""], "--all"],
+  [["discard", "a", "b", "--kind", "mail", "--fairness-key", ""], "--all"],
   [["cancel", "a", "b", "--all", "--with-batches"], "ticket"],
   [["cancel", "a", "b", "--state", "dead"], facts("dead", "ready", "leased")],
   [["items", "a", "--older-than", "soon"], "--older-than"],

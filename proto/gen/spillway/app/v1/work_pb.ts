@@ -845,7 +845,7 @@ export type Bulk = Message<"spillway.app.v1.Bulk"> & {
   action: string;
 
   /**
-   * Only `count` may have an empty one without `all`.
+   * Without `all`, only `count` may have an empty one, or an empty `kind` or `fairness_key`.
    *
    * @generated from field: spillway.app.v1.ItemFilter filter = 2;
    */

@@ -56,6 +56,10 @@ describe("the filter", () => {
   test.each<Bulk>([
     { action: "cancel", filter: {} },
     { action: "discard", filter: { kind: undefined } },
+    { action: "cancel", filter: { kind: "" } },
+    { action: "redrive", filter: { kind: "mail", fairnessKey: "" } },
+    { action: "discard", filter: { code: "" } },
+    { action: "cancel", filter: { batch: "" } },
     { action: "cancel", filter: { tickets: [] } },
     { action: "cancel", filter: { state: "dead" } },
     { action: "discard", filter: { state: "ready" } },
@@ -67,9 +71,9 @@ describe("the filter", () => {
     expect(validateBulk(bulk)?.code).toBe("INVALID_ARGUMENT");
   });
 
-  test("may be empty for a count, or with all", () => {
-    expect(validateBulk({ action: "count", filter: {} })).toBeUndefined();
-    expect(validateBulk({ action: "cancel", filter: {}, all: true })).toBeUndefined();
+  test.each([{}, { kind: "", fairnessKey: "" }])("may be %j for a count, or with all", (filter) => {
+    expect(validateBulk({ action: "count", filter })).toBeUndefined();
+    expect(validateBulk({ action: "cancel", filter, all: true })).toBeUndefined();
   });
 });
 

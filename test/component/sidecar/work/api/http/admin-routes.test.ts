@@ -110,6 +110,16 @@ test("counts and lists take the filter as a query", async () => {
   expect((await get("items?kind=b")).items).toMatchObject([{ ticket: "t6" }]);
 });
 
+test.each(["cancel", "redrive", "discard", "pause", "resume", "lift-holds", "items"])(
+  "POST %s refuses a query, which it would ignore",
+  async (route) => {
+    const fixture = await withDeadItems();
+    const problem = (await post(fixture, `${route}?kind=digest`, { all: true })).json();
+    expect(problem).toMatchObject({ code: "INVALID_ARGUMENT", fieldPath: "query.kind" });
+    expect(fixture.node.bulks).toEqual([]);
+  },
+);
+
 test("a pause says whether it has changed anything, and takes no filter", async () => {
   const fixture = await apiFixture();
   expect((await post(fixture, "pause", { kind: "a" })).statusCode).toBe(400);
