@@ -35,6 +35,7 @@ jobs:
           - seeds
           - sessions
           - site
+          - soak
           - stacks
           - tortures
           - upgrade

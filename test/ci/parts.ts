@@ -65,6 +65,12 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
     "POSTGRES_PROGRAMS=$NEWEST_POSTGRES/bin npm run test:programs -- postgres/ clients/contract",
   ],
   newsletter: ["npm run torture -- newsletter", "npm run torture -- newsletter --postgres"],
+  soak: [
+    "npm run torture -- soak",
+    "npm run torture -- soak --minutes 3",
+    "npm run torture -- soak --minutes 3 --with-push-leak | grep 'wrong: heap.* sidecar worker-0'",
+    "npm run torture -- soak-operator",
+  ],
   // This only checks that the benchmarks run. Their speed on a shared machine means little.
   benchmarks: [
     getKubernetes,

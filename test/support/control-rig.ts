@@ -1,7 +1,7 @@
 /** Fakes for tests of the control stream: token reviews, a Secret, pods and resources. */
 import { randomUUID } from "node:crypto";
 import { createClient, type Client } from "@connectrpc/connect";
-import { createConnectTransport } from "@connectrpc/connect-node";
+import { createConnectTransport, Http2SessionManager } from "@connectrpc/connect-node";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   type DesiredCapability,
@@ -168,6 +168,7 @@ type Received<K extends ReceivedKind> = Extract<AttachResponse["kind"], { case: 
 /** A minimal sidecar's end of one control stream. */
 export class TestSidecar {
   readonly #client: Client<typeof ControlService>;
+  readonly #connection: Http2SessionManager;
   readonly #outgoing: AttachRequest["kind"][] = [];
   readonly #abort = new AbortController();
   readonly #counts = new Map<AttachResponse["kind"]["case"], number>();
@@ -188,15 +189,16 @@ export class TestSidecar {
     readonly port: number;
     readonly caPem: string;
     readonly recordsMessages?: boolean;
+    readonly localAddress?: string;
   }) {
     this.#recordsMessages = options.recordsMessages ?? true;
+    const baseUrl = `https://127.0.0.1:${options.port.toString()}`;
+    const { caPem: ca, localAddress } = options;
+    const socketOptions = { ca, servername: "control.spillway.dev", localAddress };
+    this.#connection = new Http2SessionManager(baseUrl, {}, socketOptions);
     this.#client = createClient(
       ControlService,
-      createConnectTransport({
-        baseUrl: `https://127.0.0.1:${options.port.toString()}`,
-        httpVersion: "2",
-        nodeOptions: { ca: options.caPem, servername: "control.spillway.dev" },
-      }),
+      createConnectTransport({ baseUrl, httpVersion: "2", sessionManager: this.#connection }),
     );
   }
 
@@ -235,6 +237,11 @@ export class TestSidecar {
   /** Breaks the stream. */
   abort(): void {
     this.#abort.abort();
+  }
+
+  /** Closes the connection, as the end of a sidecar's process does. */
+  disconnect(): void {
+    this.#connection.abort();
   }
 
   async #receive(headers: Record<string, string>): Promise<void> {

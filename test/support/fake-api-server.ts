@@ -6,6 +6,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
+import type { TokenReviews } from "../../operator/control/index.ts";
 import { fieldManagers } from "../../operator/manifests/index.ts";
 
 /** An object as it is stored. */
@@ -54,6 +55,8 @@ export class FakeApiServer {
   readonly requests: RecordedRequest[] = [];
   /** Connections that were opened. */
   connectionCount = 0;
+  /** It answers TokenReviews, if a test sets it. */
+  reviews: TokenReviews | undefined;
   readonly #server: Server;
   readonly #objects = new Map<string, StoredObject>();
   readonly #log: { readonly version: number; readonly path: string; readonly line: string }[] = [];
@@ -203,11 +206,14 @@ export class FakeApiServer {
   ): void {
     const object = this.#objects.get(path);
     if (method === "GET") this.#read(path, query, response);
-    else if (method === "POST") this.#create(path, body as StoredObject, response);
+    else if (this.reviews && path.endsWith("/tokenreviews")) {
+      void review(this.reviews, body, response);
+    } else if (method === "POST") this.#create(path, body as StoredObject, response);
     else if (method === "PUT") this.#replace(path, body as StoredObject, response);
     else if (method === "PATCH") {
       const target = path.replace(/\/(status|scale)$/, "");
       const old = this.#objects.get(target);
+      if (old === undefined && path.endsWith("/status")) return refuse(response, 404, "NotFound");
       const name = target.slice(target.lastIndexOf("/") + 1);
       const baseVersion = (body as StoredObject).metadata?.resourceVersion;
       if (baseVersion !== undefined && baseVersion !== (object ?? old)?.metadata.resourceVersion) {
@@ -301,6 +307,12 @@ function isIn(collection: string, path: string): boolean {
 function bookmark(version: number, annotations: Readonly<Record<string, string>>): string {
   const object = { metadata: { resourceVersion: `${version}`, annotations } };
   return `${JSON.stringify({ type: "BOOKMARK", object })}\n`;
+}
+
+async function review(reviews: TokenReviews, body: unknown, response: ServerResponse) {
+  const { token, audiences } = (body as { spec: { token: string; audiences: [string] } }).spec;
+  const { username, extra, ...status } = await reviews.review(token, audiences[0]);
+  reply(response, 201, { status: { ...status, user: { username, extra } } });
 }
 
 function reply(response: ServerResponse, status: number, body: unknown): void {

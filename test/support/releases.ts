@@ -42,6 +42,12 @@ export function buildRevision(revision: string, folder: string): string {
 
 /** Builds a changed copy of the working tree in an empty folder. @returns the folder. */
 export function buildEdited(edits: readonly SourceEdit[], folder: string): string {
+  copyEdited(edits, folder);
+  return build(folder);
+}
+
+/** Writes a changed copy of the working tree into an empty folder. */
+export function copyEdited(edits: readonly SourceEdit[], folder: string): void {
   const args = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", ":!node_modules"];
   const paths = execFileSync("git", args, { cwd: repository, encoding: "utf8" }).split("\0");
   for (const path of paths.filter((it) => it !== "" && existsSync(join(repository, it)))) {
@@ -51,7 +57,6 @@ export function buildEdited(edits: readonly SourceEdit[], folder: string): strin
     const file = join(folder, edit.file);
     writeFileSync(file, brokenSource(edit, readFileSync(file, "utf8")));
   }
-  return build(folder);
 }
 
 /** The library of a built folder, as its programs import it. */

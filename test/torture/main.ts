@@ -5,6 +5,8 @@ import { tortureNewsletter } from "./newsletter.ts";
 import { runOperations } from "./operations.ts";
 import { torturePostgres } from "./postgres.ts";
 import { tortureSessions } from "./sessions.ts";
+import { soakOperator } from "./soak/operator.ts";
+import { soak } from "./soak/soak.ts";
 import { tortureStreams } from "./streams.ts";
 import { tortureTable } from "./table.ts";
 import { tortureThumbnails } from "./thumbnails.ts";
@@ -21,12 +23,16 @@ const { positionals, values } = parseArgs({
     relays: { type: "string", default: "0" },
     seed: { type: "string", default: "1" },
     readers: { type: "string", default: "300000" },
+    minutes: { type: "string", default: "40" },
+    pods: { type: "string", default: "20000" },
     postgres: { type: "boolean", default: false },
     "own-pids": { type: "boolean", default: false },
+    "with-push-leak": { type: "boolean", default: false },
     "without-fence": { type: "boolean", default: false },
   },
 });
 const [kills, seed] = [Number(values.kills ?? 30), Number(values.seed)];
+const print = (line: string) => process.stdout.write(`${line}\n`);
 
 async function thumbnails(): Promise<boolean> {
   const report = await tortureThumbnails({
@@ -120,7 +126,7 @@ function linearizability(): Promise<boolean> {
     histories: Number(values.histories),
     reliefs: values.relief.split(",").map(Number),
     relays: Number(values.relays),
-    print: (line) => process.stdout.write(`${line}\n`),
+    print,
   });
 }
 
@@ -129,18 +135,26 @@ function postgres(): Promise<boolean> {
     faults: Number(values.kills ?? 100),
     seed,
     hasFence: !values["without-fence"],
-    print: (line) => process.stdout.write(`${line}\n`),
+    print,
   });
 }
 
 async function newsletter(): Promise<boolean> {
-  const print = (line: string) => process.stdout.write(`${line}\n`);
   const wrong = await tortureNewsletter({
     readers: Number(values.readers),
     kills: Number(values.kills ?? 20),
     durability: values.postgres ? "Postgres" : "Replicated",
     print,
   });
+  return conclude(wrong);
+}
+
+async function soakSidecars(): Promise<boolean> {
+  const hasPushLeak = values["with-push-leak"];
+  return conclude(await soak({ minutes: Number(values.minutes), hasPushLeak, print }));
+}
+
+function conclude(wrong: readonly string[]): boolean {
   for (const it of wrong.slice(0, 20)) print(`wrong: ${it}`);
   print(`${wrong.length} wrong`);
   return wrong.length === 0;
@@ -152,6 +166,8 @@ const tortures: Readonly<Record<string, () => Promise<boolean>>> = {
   operations,
   postgres,
   sessions,
+  soak: soakSidecars,
+  "soak-operator": async () => conclude(await soakOperator(Number(values.pods), print)),
   streams,
   table,
   thumbnails,
@@ -167,6 +183,8 @@ if (torture === undefined) {
       "       npm run torture -- streams [--kills N] [--seed N]\n" +
       "       npm run torture -- postgres [--kills N] [--seed N] [--without-fence]\n" +
       "       npm run torture -- newsletter [--kills N] [--readers N] [--postgres]\n" +
+      "       npm run torture -- soak [--minutes N] [--with-push-leak]\n" +
+      "       npm run torture -- soak-operator [--pods N]\n" +
       "       npm run torture -- operations [--count N] [--seed N]\n",
   );
   process.exit(2);

@@ -1,0 +1,75 @@
+/** The changes in the soak's own build. One that no longer applies fails the build. */
+import type { SourceEdit } from "../../sim/breaks/install-break.ts";
+
+/** Even a counter that grows once a second passes 2^32 early in a run. */
+export const firstCount = 2 ** 32 - 20;
+
+/** @param declarations the source text of each counter, up to its first value. */
+function aged(file: string, ...declarations: string[]): SourceEdit[] {
+  return declarations.map((from) => ({ file, from, to: from.replace(/\d/, String(firstCount)) }));
+}
+
+/** The counters that grow with traffic. */
+const agedCounters = [
+  aged("clients/typescript/sessions/sessions-client.ts", "#lastNumber = 0n"),
+  aged("clients/typescript/work/calls.ts", "#lastNumber = 0n"),
+  aged("clients/typescript/work/producer.ts", "#lastNumber = 0", "#confirmedThrough = 0"),
+  aged("sidecar/peers/channels.ts", "#nextId: ChannelId = 1"),
+  aged("sidecar/peers/transport/frames/liveness.ts", "#pingNumber = 0"),
+  aged("sidecar/sessions/api/redis/listener.ts", "#lastClient = 0"),
+  aged("sidecar/sessions/front/front-host.ts", "#lastCall = 0"),
+  aged("sidecar/sessions/protocol/election.ts", "#lastRound = 0"),
+  aged("sidecar/sessions/protocol/ring-backend.ts", "#lastQuorumCall = 0"),
+  aged("sidecar/sessions/protocol/router.ts", "#lastRequest = 0"),
+  aged("sidecar/sessions/ring/anti-entropy.ts", "#lastCall = 0"),
+  aged("sidecar/sessions/ring/coordinator.ts", "#lastRequest = 0"),
+  aged("sidecar/work/api/grpc/work-stream.ts", "#lastDelivery = 0"),
+  aged("sidecar/work/core/ticket.ts", "#counter = { last: 0 }"),
+  aged("sidecar/work/host/pending-calls.ts", "#lastCall = 0"),
+  aged("sidecar/work/host/table-host.ts", "#lastVisit = 0"),
+  aged("sidecar/work/items/item-store.ts", "#lastOrder = 0", "#lastOutcome = 0"),
+  aged("sidecar/work/pods/queue-client.ts", "#lastNumber = 0"),
+  aged("sidecar/work/postgres/adds.ts", "#lastNumber = 0"),
+  aged("sidecar/work/provider/capability-channels.ts", "limit: 0", "received: 0", "revision: 0"),
+  aged("sidecar/work/provider/capability-state.ts", "#lastChannel = 0"),
+  aged("sidecar/work/queue/demand-channels.ts", "limit: 0", "delivered: 0"),
+  aged("sidecar/work/replication/forwarder.ts", "#lastNumber = 0", "#confirmedThrough = 0"),
+  aged("sidecar/work/replication/primary.ts", "#tick = 0"),
+].flat();
+
+function lowered(file: string, from: string, limit: number): SourceEdit {
+  return { file, from, to: from.replace(/[\d_]+/, String(limit)) };
+}
+
+/**
+ * These structures have limits that a run would reach late or never, so they would look like leaks.
+ * With lower limits they are full after a few minutes, and their eviction is tested too.
+ */
+const loweredLimits = [
+  lowered("operator/control/control-limits.ts", "maxReviewedAddresses: 8_192", 256),
+  lowered("operator/controller/cache/removed-pods.ts", "maxRemovedBytes = 32", 1),
+  lowered("operator/kubernetes/core/event-series.ts", "maxSeries = 4_096", 64),
+  lowered("runtime/observe/metrics.ts", "maxSeriesPerMetric = 1_000", 200),
+  lowered("sidecar/sessions/relief/relief-host.ts", "maxHeldKeys = 200_000", 200),
+  lowered("sidecar/sessions/store/record-file.ts", "maxAbsentKeys = 4_096", 256),
+  lowered("sidecar/work/host/capability-host.ts", "maxEndedLeases = 1_000", 20),
+  lowered("sidecar/work/items/batches.ts", "saved: 3_600_000", 120_000),
+  lowered("sidecar/work/items/receipts.ts", "lifetimeMs: 600_000", 120_000),
+  lowered("sidecar/work/provider/held-lease.ts", "generationSize = 1_024", 32),
+];
+
+/** `spillway up` passes Node's options on to its sidecars, so that they load the probe too. */
+const probedSidecars: SourceEdit = {
+  file: "cli/up/start-folder.ts",
+  from: "return [process.execPath, ",
+  to: "return [process.execPath, ...process.execArgv, ",
+};
+
+export const soakEdits: readonly SourceEdit[] = [...agedCounters, ...loweredLimits, probedSidecars];
+
+/** Each race stays attached to every long delivery. The soak must find this. */
+export const pushLeak: SourceEdit = {
+  file: "sidecar/work/api/push/push-delivery.ts",
+  from: "await promise;",
+  to: "await Promise.race([...this.#deliveries.keys(), promise]);",
+};

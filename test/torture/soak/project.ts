@@ -1,0 +1,91 @@
+/** The folder that the soak runs with `spillway up`. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { stringify } from "yaml";
+import { reservePort } from "../../support/ports.ts";
+import type { SampledBuild } from "./sampled-build.ts";
+import { durabilities, longPushes } from "./workload.ts";
+
+/**
+ * Under a light load, V8 goes on warming up rare functions for the whole run, and what it stores
+ * about them looks like a leak of 30 KiB a minute. These flags let it finish early.
+ */
+export const earlyWarmUp = [
+  "--no-lazy-feedback-allocation",
+  "--no-flush-bytecode",
+  "--no-turbofan",
+];
+
+/** Writes it into the build's folder of results. */
+export async function writeProject(build: SampledBuild, postgresUri: string): Promise<void> {
+  const port = await reservePort();
+  const app = (name: string, role: string) => ({
+    name,
+    labels: { name, role },
+    command: [
+      process.execPath,
+      ...earlyWarmUp,
+      build.probeOption,
+      build.copyOf(`${role}.ts`),
+      name,
+    ],
+  });
+  const apps = [
+    app("producer", "producer"),
+    app("restarted-producer", "producer"),
+    { ...app("worker", "worker"), port },
+    app("restarted-worker", "worker"),
+  ];
+  const queues = Object.entries(durabilities).flatMap(([store, durability]) => [
+    demand(store, "producer", durability),
+    demand(`${store}-children`, "worker", durability),
+    demand(`${store}-pushed`, "producer", durability),
+    capability(store),
+    capability(`${store}-children`),
+    capability(`${store}-pushed`, {
+      selector: { matchLabels: { name: "worker" } },
+      concurrency: longPushes + 2,
+      deliver: { port },
+    }),
+  ]);
+  const tier = manifest("SessionTier", "visitors", {
+    front: { selector: { matchLabels: { role: "producer" } } },
+    relief: { aging: {} },
+    redis: { port: 0 },
+    ttl: { idle: "10s", absolute: "30s" },
+  });
+  const write = (name: string, text: string) =>
+    writeFileSync(join(build.results, name), text, { mode: 0o600 });
+  write("manifests.yaml", [...queues, tier].join("---\n"));
+  write("db.uri", postgresUri);
+  write("apps.yaml", stringify({ postgres: { uriFile: "db.uri" }, apps }));
+}
+
+/** Nothing is retained for more than 30 s, so memory should soon be level. */
+function demand(name: string, role: string, durability: string): string {
+  return manifest("Demand", name, {
+    contract: { json: name },
+    selector: { matchLabels: { role } },
+    queue: { durability },
+    lease: { maxRuntime: "24h" },
+    retry: { maxAttempts: 100, backoff: { max: "1s" } },
+    deadLetter: { maxAge: "30s" },
+    retention: { maxAge: "20s", keys: { maxAge: "30s" } },
+    maxRunning: { perKey: 1_000 },
+    rateLimit: { perKey: { perSecond: 100, burst: 100 } },
+    schedules: [{ name: "each-minute", cron: "* * * * *" }],
+  });
+}
+
+function capability(name: string, spec: object = {}): string {
+  return manifest("Capability", name, {
+    contract: { json: name },
+    selector: { matchLabels: { role: "worker" } },
+    concurrency: 16,
+    ...spec,
+  });
+}
+
+function manifest(kind: string, name: string, spec: object): string {
+  return stringify({ apiVersion: "spillway.dev/v1alpha1", kind, metadata: { name }, spec });
+}

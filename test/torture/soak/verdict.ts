@@ -1,0 +1,99 @@
+/**
+ * The soak's checkers.
+ *
+ * A leak must be told from three harmless things. Caches fill and code warms up at the start, so
+ * the first four tenths of a run do not count. Work in flight comes and goes, so each later tenth
+ * counts with its lowest sample, its *floor*. A failover moves some MiB from one process to another
+ * at once, so the growth is the median of the five differences between those floors. Two such steps
+ * up do not look like a leak, and a step down does not hide one.
+ */
+
+/** What a process holds after a full garbage collection. */
+export interface Usage {
+  readonly heapKiB: number;
+  readonly buffersKiB: number;
+  readonly descriptors: number;
+}
+
+export interface Sample extends Usage {
+  /** The name of the process. */
+  readonly name: string;
+}
+
+/** What a program has seen. */
+export type Entry =
+  | { readonly type: "acknowledged" | "ran"; readonly id: string }
+  | {
+      readonly type: "activity";
+      readonly name: string;
+      readonly atMs: number;
+      readonly error?: string;
+    };
+
+const judgedTenths = [4, 5, 6, 7, 8, 9];
+
+/** @param allowed the growth in each tenth of the run that counts as noise. */
+export function judgeGrowth(
+  samples: readonly Sample[],
+  allowed: Usage,
+  print: (line: string) => void,
+): string[] {
+  const wrong: string[] = [];
+  for (const measure of ["heapKiB", "buffersKiB", "descriptors"] as const) {
+    for (const [name, own] of Map.groupBy(samples, (it) => it.name)) {
+      const floors = floorsOf(own.map((it) => it[measure]));
+      const growth = growthOf(floors);
+      print(`${measure} of ${name}: ${floors.join(" ")} (growth ${growth})`);
+      if (growth <= allowed[measure]) continue;
+      wrong.push(
+        `${measure} of ${name} still grows, by ${growth} in each tenth of the run. ` +
+          `The limit is ${allowed[measure]}`,
+      );
+    }
+  }
+  return wrong;
+}
+
+function floorsOf(values: readonly number[]): number[] {
+  if (values.length < 10) throw new Error(`a verdict needs 10 samples, but has ${values.length}`);
+  const startOf = (tenth: number) => Math.floor((tenth * values.length) / 10);
+  return judgedTenths.map((it) => Math.min(...values.slice(startOf(it), startOf(it + 1))));
+}
+
+function growthOf(floors: readonly number[]): number {
+  const steps = floors.slice(1).map((floor, index) => floor - (floors[index] ?? 0));
+  const [, lower = 0, median = 0, upper = 0] = steps.toSorted((a, b) => a - b);
+  // Floors that go up and down in turn have a positive median too, but then the mean is lower.
+  return Math.min(median, Math.floor((lower + median + upper) / 3));
+}
+
+/** @returns the ids of the acknowledged items that have not run to their end. */
+export function missingItems(entries: readonly Entry[]): string[] {
+  const ran = new Set(entries.flatMap((it) => (it.type === "ran" ? it.id : [])));
+  return entries.flatMap((it) => (it.type === "acknowledged" && !ran.has(it.id) ? it.id : []));
+}
+
+/**
+ * A product that hangs or refuses everything would neither grow nor lose an item. So each activity
+ * must still succeed late in the run, and more often than it fails. A busy machine fails a few.
+ */
+export function judgeActivities(entries: readonly Entry[], sinceMs: number): string[] {
+  const activities = entries.filter((it) => it.type === "activity");
+  return [...Map.groupBy(activities, (it) => it.name)].flatMap(([name, all]) => {
+    const late = all.filter((it) => it.atMs >= sinceMs);
+    const errors = late.flatMap((it) => it.error ?? []);
+    if (errors.length < late.length / 2) return [];
+    if (late.length === 0) return `"${name}" has stopped`;
+    return `"${name}" has failed ${errors.length} of ${late.length} times: ${errors.at(-1)}`;
+  });
+}
+
+/**
+ * A channel that a bug has closed is opened again, and so is a process that has crashed. Only the
+ * log shows such a bug. A slow database is none.
+ * @param lines the output of `spillway up`, or the operator's log.
+ */
+export function loggedErrors(lines: readonly string[]): string[] {
+  const error = /(│ |"level":")(error|fatal)\b|ended \(exit code [1-9]/;
+  return lines.filter((it) => error.test(it) && !it.includes("cannot be reached (timeout)"));
+}

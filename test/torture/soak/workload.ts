@@ -1,0 +1,38 @@
+/** What the soak and its programs share. */
+import { randomUUID } from "node:crypto";
+import { appendFileSync } from "node:fs";
+import type { Entry } from "./verdict.ts";
+
+/** Each store has the Demands `STORE`, `STORE-children` and `STORE-pushed`. */
+export const durabilities = { replicated: "Replicated", postgres: "Postgres" } as const;
+
+/** So many pushed items of each store run until the end. Short ones pass through two more slots. */
+export const longPushes = 200;
+
+/** These are in the programs' working directory. The load ends when `stop` exists. */
+export const files = { journal: "journal.jsonl", stop: "stop" } as const;
+
+export interface Task {
+  readonly id: string;
+  readonly act: "plain" | "fail" | "reject" | "hold" | "steps" | "batch" | "hang";
+}
+
+/** A new word. It has no digits, because error messages are grouped without their numbers. */
+export function fresh(): string {
+  return randomUUID().replace(/[\d-]/g, (it) => "ghijklmnop"[Number(it)] ?? "");
+}
+
+export function newTask(act: Task["act"] = "plain"): Task {
+  return { id: `${act}-${fresh()}`, act };
+}
+
+/** It writes at once, because the program may be killed at any time. */
+export function record(entry: Entry): void {
+  appendFileSync(files.journal, `${JSON.stringify(entry)}\n`);
+}
+
+/** A program's first argument is its name. */
+export function recordActivity(activity: string, error?: string): void {
+  const name = `${process.argv[2]}: ${activity}`;
+  record({ type: "activity", name, atMs: Date.now(), ...(error && { error }) });
+}
