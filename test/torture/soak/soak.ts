@@ -43,7 +43,11 @@ function planOf(minutes: number) {
         roundsPerRestart: 2,
         allowed: { heapKiB: 512, buffersKiB: 512, descriptors: 5 },
       }
-    : { rounds: 50, roundsPerRestart: 1, allowed: { heapKiB: 128, buffersKiB: 128, descriptors: 0 } };
+    : {
+        rounds: 50,
+        roundsPerRestart: 1,
+        allowed: { heapKiB: 128, buffersKiB: 128, descriptors: 0 },
+      };
 }
 
 /** @returns what went wrong. */
