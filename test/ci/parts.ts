@@ -47,6 +47,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
     simulate("queues", 500),
     simulate("table", 500),
     simulate("jobs", 500),
+    ...["queues", "sessions", "table"].map((name) => simulate(`extreme-${name}`, 70)),
     ...["dedicated", "extremes", "membership", "repeats", "work"].map((name) =>
       simulate(name, 100),
     ),

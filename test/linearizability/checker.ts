@@ -10,12 +10,20 @@
  */
 import type { Operation } from "./history.ts";
 
+/** The idle timeout and the absolute timeout of a tier. */
+export interface Lifetime {
+  readonly ttlMs: number;
+  readonly maxAgeMs: number;
+}
+
 interface State {
   readonly value: string | null;
   readonly tag: "none" | "current" | "retained" | "barred" | "revoked";
   /** It expires between these times. When exactly depends on when its last call took effect. */
   readonly aliveUntilMs: number;
   readonly goneAfterMs: number;
+  /** Its absolute timeout is between these times. Only a check with a `Lifetime` has it. */
+  readonly hardExpiryMs?: readonly [number, number];
 }
 
 interface Configuration {
@@ -28,6 +36,7 @@ interface Configuration {
 interface Pending {
   readonly operation: Operation;
   readonly bit: bigint;
+  readonly lifetime: Lifetime | undefined;
 }
 
 const none: State = { value: null, tag: "none", aliveUntilMs: Infinity, goneAfterMs: Infinity };
@@ -38,15 +47,21 @@ const touch = { leastShare: 0.9, extraMs: 1_000 } as const;
 const roundingMs = 2;
 
 /** @returns the first call whose result nothing explains, or undefined. */
-export function findViolation(history: readonly Operation[]): Operation | undefined {
+export function findViolation(
+  history: readonly Operation[],
+  lifetime?: Lifetime,
+): Operation | undefined {
   for (const operations of Map.groupBy(history, ({ key }) => key).values()) {
-    const violation = violationOfKey(operations);
+    const violation = violationOfKey(operations, lifetime);
     if (violation !== undefined) return violation;
   }
   return undefined;
 }
 
-function violationOfKey(operations: readonly Operation[]): Operation | undefined {
+function violationOfKey(
+  operations: readonly Operation[],
+  lifetime?: Lifetime,
+): Operation | undefined {
   const events = operations.flatMap((operation) => [
     { atMs: operation.startMs, isEnd: false, operation },
     ...(operation.endMs === null ? [] : [{ atMs: operation.endMs, isEnd: true, operation }]),
@@ -59,7 +74,7 @@ function violationOfKey(operations: readonly Operation[]): Operation | undefined
     if (!isEnd) {
       const bit = ~usedBits & (usedBits + 1n);
       usedBits |= bit;
-      pending.set(operation, { operation, bit });
+      pending.set(operation, { operation, bit, lifetime });
       continue;
     }
     const bit = pending.get(operation)?.bit ?? 0n;
@@ -94,9 +109,9 @@ function successors(
 ): Configuration[] {
   const all: Configuration[] = [];
   const unknownKinds = new Set<string>();
-  for (const { operation, bit } of pending) {
+  for (const { operation, bit, lifetime } of pending) {
     if (((running | unknown) & bit) !== 0n) continue;
-    const states = statesAfter(state, operation);
+    const states = statesAfter(state, operation, lifetime);
     if (operation.endMs !== null) {
       // A call that only reads loses nothing by taking effect as soon as it can.
       if (onlyReads(operation) && states.includes(state))
@@ -121,8 +136,9 @@ class Frontier {
 
   /** @returns false if it adds nothing. */
   add(added: Configuration): boolean {
-    const { value, tag, aliveUntilMs, goneAfterMs } = added.state;
-    const point = `${value} ${tag} ${aliveUntilMs} ${goneAfterMs} ${added.running}`;
+    const { value, tag, aliveUntilMs, goneAfterMs, hardExpiryMs } = added.state;
+    const times = `${aliveUntilMs} ${goneAfterMs} ${hardExpiryMs?.join()}`;
+    const point = `${value} ${tag} ${times} ${added.running}`;
     const known = this.#byPoint.get(point) ?? [];
     if (known.some(({ unknown }) => (unknown & ~added.unknown) === 0n)) return false;
     const kept = known.filter(({ unknown }) => (added.unknown & ~unknown) !== 0n);
@@ -135,12 +151,30 @@ function onlyReads(operation: Operation): boolean {
   return operation.kind === "get" || ("succeeded" in operation && !operation.succeeded);
 }
 
-function statesAfter(state: State, operation: Operation): State[] {
+function statesAfter(state: State, operation: Operation, lifetime?: Lifetime): State[] {
   const { startMs, endMs } = operation;
   const mayBeAlive = startMs <= state.goneAfterMs + roundingMs;
   const mayHaveExpired = endMs !== null && endMs >= state.aliveUntilMs - roundingMs;
   const before = [...(mayBeAlive ? [state] : []), ...(mayHaveExpired || !mayBeAlive ? [none] : [])];
-  return before.flatMap((it) => apply(it, operation) ?? []);
+  return before.flatMap((it) => {
+    const next = apply(it, operation);
+    if (next === undefined) return [];
+    const isWritten = next !== it && next.value !== null;
+    return lifetime && isWritten ? withTimeouts(it, next, operation, lifetime) : next;
+  });
+}
+
+/** A session without a TTL gets the idle timeout. The absolute one counts from its creation. */
+function withTimeouts(before: State, next: State, call: Operation, lifetime: Lifetime): State {
+  const after = (ms: number) => [call.startMs + ms, (call.endMs ?? Infinity) + ms] as const;
+  const { hardExpiryMs = after(lifetime.maxAgeMs) } = before;
+  const idleMs = after(next.aliveUntilMs === Infinity ? lifetime.ttlMs : Infinity);
+  return {
+    ...next,
+    hardExpiryMs,
+    aliveUntilMs: Math.min(next.aliveUntilMs, idleMs[0], hardExpiryMs[0]),
+    goneAfterMs: Math.min(next.goneAfterMs, idleMs[1], hardExpiryMs[1]),
+  };
 }
 
 /** The specification. @returns undefined if the call cannot have its result in this state. */

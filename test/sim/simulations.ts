@@ -1,12 +1,12 @@
 import { dedicatedBreaks } from "./breaks/dedicated-breaks.ts";
 import { jobsBreaks } from "./breaks/jobs-breaks.ts";
 import { membershipBreaks } from "./breaks/membership-breaks.ts";
-import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
+import { extremeSessionsBreaks, sessionsBreaks } from "./breaks/sessions-breaks.ts";
 import { groupOfOneBreaks } from "./breaks/group-of-one-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { replicationBreaks } from "./breaks/replication-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
-import { tableBreaks } from "./breaks/table-breaks.ts";
+import { extremeTableBreaks, tableBreaks } from "./breaks/table-breaks.ts";
 import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
 import { extremesBreaks, workBreaks } from "./breaks/work-breaks.ts";
 
@@ -19,6 +19,18 @@ export const simulations = {
   extremes: {
     breaks: extremesBreaks,
     load: async () => (await import("./work/extremes-scenario.ts")).runExtremesSimulation,
+  },
+  "extreme-queues": {
+    breaks: [],
+    load: async () => (await import("./replication/scenario.ts")).runExtremeQueuesSimulation,
+  },
+  "extreme-sessions": {
+    breaks: extremeSessionsBreaks,
+    load: async () => (await import("./sessions/scenario.ts")).runExtremeSessionsSimulation,
+  },
+  "extreme-table": {
+    breaks: extremeTableBreaks,
+    load: async () => (await import("./table/scenario.ts")).runExtremeTableSimulation,
   },
   jobs: {
     breaks: jobsBreaks,

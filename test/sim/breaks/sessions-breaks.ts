@@ -384,3 +384,14 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     firstSeed: 501,
   },
 ];
+
+/** These show only with settings at the ends of their ranges. */
+export const extremeSessionsBreaks: readonly SourceBreak[] = [
+  {
+    name: "a-write-restarts-the-absolute-timeout",
+    checker: "linearizable",
+    file: "sidecar/sessions/protocol/next-record.ts",
+    from: "keepsHardExpiry ? before.hardExpiresAtMs : nowMs + maxAgeMs",
+    to: "nowMs + maxAgeMs",
+  },
+];

@@ -33,3 +33,14 @@ export const tableBreaks: readonly SourceBreak[] = [
     to: "true",
   },
 ];
+
+/** These show that the settings of `extreme-table` do not excuse every wait. */
+export const extremeTableBreaks: readonly SourceBreak[] = [
+  {
+    name: "a-small-window-is-always-full",
+    checker: "liveness",
+    file: `${folder}window.ts`,
+    from: "used >= max + Math.min(max, maxLoadBytes) && this.queue.paging.hasLeases",
+    to: "used + maxLoadBytes > max",
+  },
+];

@@ -37,6 +37,8 @@ export interface Call {
   readonly atMs: number;
 }
 
+type Tickets = ReadonlySet<string | undefined>;
+
 export class Promises {
   readonly jobs: Job[] = [];
   readonly counts = { adds: 0, runs: 0, interrupted: 0, longestAddMs: 0 };
@@ -52,13 +54,16 @@ export class Promises {
   mayFailDisks = false;
   /** A standby loses the Demand when the status is deleted, and refuses adds for a while. */
   mayLoseStandbys = false;
+  /** Whether the settings may fill the queue, and end items that no worker has done. */
+  isExtreme = false;
   readonly #world: World;
   readonly #options: DemandOptions;
   readonly #times = new Map<number, Job>();
   readonly #grantsMs: number[] = [];
+  readonly #grantCounts = new Map<string | undefined, number>();
   readonly #calls = new Set<Call>();
   readonly #awaited = new Map<Caller, Set<string>>();
-  readonly #running = new Map<string, Job>();
+  readonly #running = new Map<string, { readonly job: Job; readonly untilMs: number }>();
   /** The queue that has sent each ticket's result. */
   readonly #resultQueueIds = new Map<string, number | undefined>();
   /** The tickets that this queue has granted after it had sent their results. */
@@ -125,6 +130,7 @@ export class Promises {
       const code = reply.kind === "refused" ? reply.refusal.code : undefined;
       const isAllowed =
         code === "QUEUE_AWAY" ||
+        (code === "QUEUE_FULL" && this.#mayBeFull) ||
         (code === "STORAGE_FULL" && this.mayFailDisks) ||
         (code === "UNKNOWN_DEMAND" && this.mayLoseStandbys);
       this.#expect(isAllowed, "refusal", job, `got ${JSON.stringify(reply)}`);
@@ -140,6 +146,7 @@ export class Promises {
     this.#awaited.get(caller)?.delete(ticket);
     const job = this.jobs.findLast((it) => it.ticket === ticket);
     if (job === undefined) return;
+    if (item?.state !== "done" && this.#mayHaveFailed(job)) return;
     // Retention may have dropped the outcome of a job that is done.
     this.#expect(job.isDone, "item-lost", job, "has ended, but no worker did it");
     const { state = "done", failed = 0 } = item ?? {};
@@ -156,24 +163,26 @@ export class Promises {
     }
     this.#expectTicket(job, ticket);
     this.#expect(attempt >= job.minAttempt, "attempts", job, `runs as attempt ${String(attempt)}`);
-    for (const other of this.#running.values()) {
+    const { nowMs } = this.#world;
+    const others = [...this.#running.values()].filter((it) => nowMs < it.untilMs);
+    for (const { job: other } of others) {
       const isSameKey = job.orderingKey !== undefined && other.orderingKey === job.orderingKey;
       const overlaps = (other === job || isSameKey) && other.number >= this.#firstJob;
       this.#expect(!overlaps, "overlap", job, `runs beside job ${String(other.number)}`);
     }
-    this.#running.set(lease, job);
-    const running = [...this.#running.values()].filter((it) => it.number >= this.#firstJob).length;
+    this.#running.set(lease, { job, untilMs: this.#timeLimitMs(job) });
+    const running = 1 + others.filter((it) => it.job.number >= this.#firstJob).length;
     const isWithin = running <= (this.#options.maxRunning?.demand ?? Infinity);
     this.#expect(isWithin, "max-running", job, `is one of ${String(running)} that run`);
     if (job.orderingKey === undefined) return;
     const isSkipped = (it: Job): boolean =>
-      !it.isDone && it.orderingKey === job.orderingKey && it.acknowledgedAtMs < job.beganAtMs;
+      this.#isOpen(it) && it.orderingKey === job.orderingKey && it.acknowledgedAtMs < job.beganAtMs;
     const skipped = this.jobs.find((it) => isSkipped(it) && it.number >= this.#firstJob);
     this.#expect(!skipped, "order", job, `runs before job ${String(skipped?.number)}`);
   }
 
   runEnded(lease: string, how: "complete" | "fail" | "interrupted"): void {
-    const job = this.#running.get(lease);
+    const job = this.#running.get(lease)?.job;
     if (job === undefined) return;
     this.#running.delete(lease);
     job.isDone ||= how === "complete";
@@ -201,7 +210,12 @@ export class Promises {
 
   /** A deposed primary that was frozen may still send such a grant, but no worker may take it. */
   grantSent(ticket: string, queueId: number | undefined): void {
+    this.#grantCounts.set(ticket, (this.#grantCounts.get(ticket) ?? 0) + 1);
     if (this.#resultQueueIds.get(ticket) === (queueId ?? 0)) this.#lateGrants.add(ticket);
+  }
+
+  grantsOf({ ticket }: Job): number {
+    return this.#grantCounts.get(ticket) ?? 0;
   }
 
   /** A worker has received a grant. A stalled connection bunches them, so their sending counts. */
@@ -229,20 +243,46 @@ export class Promises {
   }
 
   /** A job that the present queue has acknowledged, and that is not done. */
-  openJob(): Job | undefined {
-    const isOpen = (it: Job): boolean => !it.isDone && it.acknowledgedAtMs < Infinity;
-    return this.jobs.slice(this.#firstJob).find(isOpen);
+  openJob(excused?: Tickets): Job | undefined {
+    return this.jobs
+      .slice(this.#firstJob)
+      .find((it) => this.#isOpen(it) && !excused?.has(it.ticket));
   }
 
   /** @returns what has not happened yet, although it must in the end. */
-  missing(): Violation | undefined {
+  missing(excused?: Tickets): Violation | undefined {
     const call = [...this.#calls].find(({ caller }) => caller.isAlive);
     if (call !== undefined) return new Violation("stuck", `an add at ${call.caller.id} hangs`);
-    const job = this.openJob();
+    const job = this.openJob(excused);
     if (job !== undefined)
       return new Violation("item-lost", `job ${String(job.number)} is not done`);
-    const [caller] = [...this.#awaited].find(([it, { size }]) => it.isAlive && size > 0) ?? [];
+    const lacks = (tickets: Tickets) => [...tickets].some((it) => !excused?.has(it));
+    const [caller] = [...this.#awaited].find(([it, tickets]) => it.isAlive && lacks(tickets)) ?? [];
     return caller && new Violation("outcome", `${caller.id} lacks the outcome of an add`);
+  }
+
+  get #mayBeFull(): boolean {
+    const { maxItems, maxItemsPerKey, maxBytes } = this.#options.queue;
+    return this.isExtreme && (maxItems === 1 || maxItemsPerKey === 1 || maxBytes <= 1_024);
+  }
+
+  /** The queue takes a run back at this time, and does not wait for its worker to hear of that. */
+  #timeLimitMs(job: Job): number {
+    if (!this.isExtreme) return Infinity;
+    const { lease, queue } = this.#options;
+    const runtimeMs = Math.min(lease.maxRuntimeMs, lease.progressTimeoutMs ?? Infinity);
+    return Math.min(this.#world.nowMs + runtimeMs, job.beganAtMs + (queue.deadlineMs ?? Infinity));
+  }
+
+  #isOpen(job: Job): boolean {
+    return !job.isDone && job.acknowledgedAtMs < Infinity && !this.#mayHaveFailed(job);
+  }
+
+  /** Whether it is past its deadline, or has had all its attempts. */
+  #mayHaveFailed(job: Job): boolean {
+    const { queue, retry } = this.#options;
+    const isLate = this.#world.nowMs >= job.beganAtMs + (queue.deadlineMs ?? Infinity);
+    return this.isExtreme && (isLate || this.grantsOf(job) >= retry.maxAttempts);
   }
 
   #expectTicket(job: Job, ticket: string): void {

@@ -6,6 +6,7 @@ import type {
   PulledItem,
   Settlement,
 } from "../../../sidecar/work/provider/capability-events.ts";
+import type { CapabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import type { CutNetwork, SimProcess } from "./partitioned-network.ts";
@@ -18,6 +19,8 @@ export interface Dependencies {
   readonly network: CutNetwork;
   readonly promises: Promises;
   readonly options: DemandOptions;
+  /** @default three slots */
+  readonly workerOptions?: CapabilityOptions;
   readonly gatherMs: number;
   /** Large requests spread the changes of one tick over several messages. */
   readonly requestBytes: number;

@@ -9,6 +9,7 @@ import { World } from "../world.ts";
 import { CutNetwork } from "./partitioned-network.ts";
 import { DedicatedDemand } from "./dedicated-demand.ts";
 import { Promises } from "./checkers.ts";
+import { extremeOptions, missingAtExtremes } from "./extremes.ts";
 import { ScaledDemand } from "./scaled-demand.ts";
 import { SimDemand, type Weather } from "./sim-demand.ts";
 import { maxFillMessageMs, periodMs, type Dependencies } from "./dependencies.ts";
@@ -42,10 +43,16 @@ export function runDedicatedSimulation(seed: number): SimResult<Facts<DedicatedD
   return run(seed, DedicatedDemand);
 }
 
+/** Runs one seed with settings from the ends of their ranges. */
+export function runExtremeQueuesSimulation(seed: number): SimResult<Facts<SimDemand>> {
+  return run(seed, SimDemand, undefined, extremeOptions(seed));
+}
+
 function run<Of extends Demand>(
   seed: number,
   Pods: new (dependencies: Dependencies, weather: Weather, busyUntilMs: number) => Of,
   weather: Weather = weathers[seed % weathers.length] ?? "one",
+  extremes?: ReturnType<typeof extremeOptions>,
 ): SimResult<Facts<Of>> {
   const random = new SeededRandom(seed);
   const world = new World();
@@ -53,7 +60,7 @@ function run<Of extends Demand>(
   // Limits stop workers from leasing ahead. And after a failover, a queue with three outcomes would
   // not recognize a result that is sent again.
   const hasLimit = (): boolean => random.chance(0.5) && !hasShortItems;
-  const options = queueOptions({
+  const usualOptions = queueOptions({
     retry: { maxAttempts: 1_000, backoff: { maxMs: 2_000 } },
     ...(hasLimit() && {
       retention: { maxItems: 3, keys: { maxItems: 1_000, maxAgeMs: endAtMs } },
@@ -61,19 +68,21 @@ function run<Of extends Demand>(
     ...(hasLimit() && { maxRunning: { demand: 4 } }),
     ...(hasLimit() && { rateLimit: { demand: { perSecond: 1.8, burst: 3 } } }),
   });
+  const options = extremes?.options ?? usualOptions;
   const promises = new Promises(world, options);
   const isDedicated = Object.is(Pods, DedicatedDemand);
   const hasStandbys = !isDedicated && (seed % 3 === 0 || seed % 24 === 5);
   const recordMs = hasStandbys && seed % 9 !== 0 ? 15 : 0;
   // The responses to a pod's adds wait behind the records that it is sent.
   promises.maxWaitMs = maxWaitsMs[weather] + (recordMs > 0 ? maxFillMessageMs : 0);
-  promises.mayInterrupt = weather !== "rollouts";
-  promises.mayCountLapses = weather === "many";
+  promises.isExtreme = extremes !== undefined;
+  promises.mayInterrupt = weather !== "rollouts" || promises.isExtreme;
+  promises.mayCountLapses = weather === "many" || promises.isExtreme;
   const dependencies: Dependencies = {
-    ...{ world, random, promises, options, hasShortItems },
+    ...{ world, random, promises, options, hasShortItems, ...extremes },
     network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
     gatherMs: random.pick([0, 2, 20]),
-    requestBytes: seed % 8 === 2 && !hasShortItems ? 140_000 : 2,
+    requestBytes: seed % 8 === 2 && !hasShortItems && options.queue.maxBytes > 1_024 ? 140_000 : 2,
     isEncoded: seed % 32 === 1,
     watchesLate: seed % 10 === 6,
     isCrowded: seed % 6 === 5,
@@ -85,18 +94,22 @@ function run<Of extends Demand>(
   // With long gaps between adds, faults meet a queue that is quiescent.
   const maxGapMs = seed % 7 === 3 ? 10_000 : 2_000;
   world.after(2_000, () => addJobs(dependencies, demand, maxGapMs));
+  const findMissing = () =>
+    extremes && demand instanceof SimDemand
+      ? missingAtExtremes(dependencies, (ticket) => demand.stateOf(ticket))
+      : promises.missing();
   let violation: SimResult["violation"];
   try {
     world.run(busyUntilMs, () => false);
     const isOver = (): boolean =>
-      (weather === "rollouts" || world.nowMs >= calmAtMs) && promises.missing() === undefined;
+      (weather === "rollouts" || world.nowMs >= calmAtMs) && findMissing() === undefined;
     while (world.nowMs < endAtMs && !isOver()) world.run(world.nowMs + 5_000, () => false);
     promises.checkRate();
     // A time is skipped while the item before it waits, as under a limit or behind a burst.
     const isLimited = hasShortItems || (options.rateLimit ?? options.maxRunning) !== undefined;
     const isSteady = weather === "rollouts" && !(demand instanceof ScaledDemand);
-    if (isSteady && !isLimited) promises.checkTimes(busyUntilMs / periodMs - 1);
-    const missing = promises.missing();
+    if (isSteady && !isLimited && !extremes) promises.checkTimes(busyUntilMs / periodMs - 1);
+    const missing = findMissing();
     if (missing !== undefined) throw missing;
   } catch (error) {
     violation = violationOf(error, world);
@@ -119,10 +132,13 @@ function addJobs(dependencies: Dependencies, demand: Demand, maxGapMs: number): 
     .staying()
     .filter((it) => it.isAdding && !it.isFrozen && it.engine.term !== undefined);
   const { hasShortItems } = dependencies;
+  const { maxItems, maxAgeMs } = dependencies.options.retention.keys;
+  const keepsKeys = maxItems > 0 && maxAgeMs >= endAtMs;
   const burst = hasShortItems ? (random.chance(0.05) ? 60 : 0) : random.pick([1, 1, 1, 3]);
   for (let count = burst; count > 0 && pods.length > 0; count--) {
     const keyed = promises.jobs.slice(-20).filter((it) => it.idempotencyKey ?? it.producerId);
-    const idempotencyKey = random.chance(0.5) ? `key-${String(promises.jobs.length)}` : undefined;
+    const idempotencyKey =
+      random.chance(0.5) && keepsKeys ? `key-${String(promises.jobs.length)}` : undefined;
     const isOrdered = random.chance(hasShortItems ? 0.1 : 0.8);
     const orderingKey = isOrdered ? random.pick(["a", "b", "c", "d", "e"]) : undefined;
     const isRepeat = keyed.length > 0 && random.chance(0.33);

@@ -26,13 +26,14 @@ import {
 } from "./dependencies.ts";
 import { Ticker } from "./ticker.ts";
 
-const options = poolOptions({ concurrency: 3 });
+const usualOptions = poolOptions({ concurrency: 3 });
 const error = { code: "SIM", message: "it failed", retryable: true, details: "" };
 
 export class SimWorker extends SimProcess implements ChannelEnd {
   /** The last primary that was announced to it. */
   primaryId: string | undefined;
   readonly #dependencies: Dependencies;
+  readonly #slots: number;
   readonly #ticker: Ticker<CapabilityInput, CapabilityEffect>;
   /** Without a presence the program sends heartbeats. */
   readonly #presence: { readonly presence?: string };
@@ -45,6 +46,8 @@ export class SimWorker extends SimProcess implements ChannelEnd {
   constructor(id: string, dependencies: Dependencies) {
     super(id, dependencies.world);
     this.#dependencies = dependencies;
+    const options = dependencies.workerOptions ?? usualOptions;
+    this.#slots = options.concurrency;
     const pool = new CapabilityPool(
       { name: "mailer", contract, options },
       { self: { nodeId: id, incarnation: 1 }, random: dependencies.random.fork() },
@@ -132,7 +135,13 @@ export class SimWorker extends SimProcess implements ChannelEnd {
       if (reply.kind === "pulled") for (const item of reply.items) this.#work(item);
       if (!this.#isDraining) this.#pull();
     });
-    this.#ticker.handle({ type: "pull", call, max: 3, waitMs: 60_000, ...this.#presence });
+    this.#ticker.handle({
+      type: "pull",
+      call,
+      max: this.#slots,
+      waitMs: 60_000,
+      ...this.#presence,
+    });
   }
 
   #work(item: PulledItem): void {
@@ -149,15 +158,16 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     world.note(() => `${this.id} runs job ${String(job.number)}`);
     promises.runBegan(job, item);
     this.#running.add(lease);
-    if (this.#running.size > options.concurrency) {
+    if (this.#running.size > this.#slots) {
       throw new Violation("slots", `${this.id} has more items than slots`);
     }
+    const beatMs = this.#dependencies.options.lease.durationMs > 1_000 ? 4_000 : 300;
     const beat = (): void => {
       if (!this.#running.has(lease)) return;
       this.act(lease, { kind: "heartbeat" });
-      world.after(4_000, beat);
+      world.after(beatMs, beat);
     };
-    if (this.#presence.presence === undefined) world.after(4_000, beat);
+    if (this.#presence.presence === undefined) world.after(beatMs, beat);
     const isLong = !isScheduled && random.chance(0.04);
     const [minMs, maxMs] = isLong ? [10_000, 40_000] : hasShortItems ? [1, 3] : [50, 600];
     world.after(random.integer(minMs, maxMs), () => {

@@ -12,6 +12,7 @@ import {
   ReliefEngine,
   type ReliefInput,
 } from "../../../sidecar/sessions/protocol/relief-engine.ts";
+import type { Lifetime } from "../../linearizability/checker.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import { Disk } from "./disk.ts";
@@ -46,6 +47,7 @@ export interface Simulation {
   /** Whether replicas are placed by zone and by host. */
   readonly hasZones?: boolean;
   readonly limits: Limits;
+  readonly lifetime: Lifetime;
   /** Undefined: the fronts do not subscribe. */
   readonly events?: EventLedger | undefined;
   readonly fail: (checker: string, message: string) => void;
@@ -60,8 +62,6 @@ export interface PodChannel {
   /** Both ends notice it in their own time. */
   break(): void;
 }
-
-const life = { ttlMs: 3_600_000, maxAgeMs: 86_400_000 };
 
 /** A relief pod with its disk. */
 export class ReliefPod {
@@ -113,7 +113,8 @@ export class ReliefPod {
 
   start(): void {
     if (this.engine !== undefined || this.isDead) return;
-    const { world, random, partitions, maxHeldKeys, staggerMs, limits } = this.#simulation;
+    const { world, random, partitions, maxHeldKeys, staggerMs, limits, lifetime } =
+      this.#simulation;
     const { disk, podName } = this;
     // The date of a new machine may be an hour behind.
     const dateMs = epochMsOf(world) - (random.chance(0.2) ? 3_600_000 : 0);
@@ -133,7 +134,7 @@ export class ReliefPod {
     };
     const { clockMs } = this.process;
     this.engine = new ReliefEngine(
-      { ...options, partitions, maxHeldKeys, staggerMs, lifetime: life },
+      { ...options, partitions, maxHeldKeys, staggerMs, lifetime },
       clockMs,
     );
     world.note(() => `${podName} starts`);

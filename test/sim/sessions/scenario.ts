@@ -35,11 +35,13 @@
  *
  * With a Valkey, the faults of server-faults.ts are added to all of these.
  */
+import { sessionTierSettings } from "../../../resources/settings/index.ts";
 import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
 import { findViolation } from "../../linearizability/checker.ts";
 import type { Operation } from "../../linearizability/history.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import type { SimResult } from "../result.ts";
+import { extremeSettings } from "../work/extreme-settings.ts";
 import { World } from "../world.ts";
 import { type BurstFacts, startBurst, stragglerOf } from "./burst.ts";
 import { EventLedger } from "./events.ts";
@@ -99,6 +101,11 @@ export function runValkeySimulation(seed: number): SimResult<SessionsFacts> {
   return new Run(seed, { hasServer: true }).result();
 }
 
+/** Runs one seed with settings from the ends of their ranges. */
+export function runExtremeSessionsSimulation(seed: number): SimResult<SessionsFacts> {
+  return new Run(seed, { hasServer: false }, extremesOf(seed)).result();
+}
+
 class Run {
   readonly #seed: number;
   /** The last three digits of the seed. */
@@ -120,7 +127,11 @@ class Run {
   #powerCuts: PowerCuts | undefined;
   #violation: SimResult["violation"];
 
-  constructor(seed: number, { hasServer }: { readonly hasServer: boolean }) {
+  constructor(
+    seed: number,
+    { hasServer }: { readonly hasServer: boolean },
+    extremes?: Partial<Simulation>,
+  ) {
     const [world, random] = [new World(), new SeededRandom(seed)];
     this.#seed = seed;
     this.#kind = seed % 1_000;
@@ -143,13 +154,17 @@ class Run {
       staggerMs: this.#single !== undefined || hasLimits(seed) ? undefined : 0,
       hasZones: hasZones(seed),
       limits: limitsOf(seed),
+      lifetime: { ttlMs: 3_600_000, maxAgeMs: 86_400_000 },
+      ...extremes,
       events: this.#kind < 500 ? undefined : new EventLedger(world, this.#fail.bind(this)),
       fail: (checker, message) => this.#fail(checker, message),
       onElected: (partition, pod, term) => this.#elected(partition, pod, term),
       probe: (key) => world.after(0.001, () => this.#readCaches(key)),
     };
     this.#keys = keys;
-    this.#expiring = keys.filter(({ use }) => use === "expiry").map(({ name }) => name);
+    this.#expiring = keys
+      .filter(({ use }) => use === "expiry" || this.#isShortLived)
+      .map(({ name }) => name);
     const memberCount = seed % 20 === 2 || seed % 200 === 116 ? 1 : random.pick([3, 3, 3, 5]);
     this.#tier = new ReliefPods(this.#simulation, hasZones(seed) ? 5 : memberCount);
     this.#replicas = new Replicas(this.#tier);
@@ -211,6 +226,11 @@ class Run {
       ...(single !== undefined && !isBurst && { single: { fault: single, longestWaitMs } }),
     };
     return { seed: this.#seed, events: world.eventCount, facts, violation: this.#violation };
+  }
+
+  /** Whether the tier's own timeouts end sessions within a run. */
+  get #isShortLived(): boolean {
+    return this.#simulation.lifetime.ttlMs < times.stormMs;
   }
 
   get #notRecovered(): string | undefined {
@@ -348,7 +368,10 @@ class Run {
   }
 
   #checkHistory(history: readonly Operation[]): void {
-    const wrong = findViolation(history);
+    const wrong = findViolation(
+      history,
+      this.#isShortLived ? this.#simulation.lifetime : undefined,
+    );
     if (wrong === undefined) return;
     const before = history.filter(
       ({ key, startMs }) => key === wrong.key && startMs <= (wrong.endMs ?? 0),
@@ -405,6 +428,17 @@ function limitsOf(seed: number): Limits {
     sliceCalls: seed % 20 === 7 ? 1 : undefined,
     failsFast: () => random.chance(fastShare),
   };
+}
+
+/** The engines get a tier's timeouts, and the limits that hosts derive from its entry size. */
+function extremesOf(seed: number): Partial<Simulation> {
+  const { ttl, table } = extremeSettings(sessionTierSettings, new SeededRandom(seed).fork(), 1);
+  const maxInFlight = Math.ceil((4 * 1_048_576) / table.entrySizeBytes);
+  const limits = { ...limitsOf(seed), maxInFlight, window: Math.min(1_024, maxInFlight) };
+  // The checkers of these runs assume that a session without a TTL stays.
+  const mustStay = seed % 5 === 4 || [hasPowerCuts, hasRedis, hasRenewals].some((has) => has(seed));
+  if (mustStay && ttl.idleMs < times.stormMs) return { limits };
+  return { limits, lifetime: { ttlMs: ttl.idleMs, maxAgeMs: ttl.absoluteMs } };
 }
 
 function isWrite(operation: Operation): boolean {

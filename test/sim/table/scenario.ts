@@ -4,9 +4,11 @@
  * those of a replicated queue. Every fifth seed has only rollouts, and no worker may lose a lease.
  */
 import type { Term } from "../../../sidecar/terms/queue-term.ts";
+import { rowIdOf } from "../../../sidecar/work/window/index.ts";
 import { queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { Promises } from "../replication/checkers.ts";
+import { extremeOptions, missingAtExtremes } from "../replication/extremes.ts";
 import { CutNetwork } from "../replication/partitioned-network.ts";
 import { SimWorker } from "../replication/sim-worker.ts";
 import { type SimResult, violationOf } from "../result.ts";
@@ -24,7 +26,15 @@ const hourMs = 3_600_000;
 const application = { id: "application", isAlive: false, hurtUntilMs: Infinity };
 
 export function runTableSimulation(seed: number): SimResult<TableRun["counts"]> {
-  const run = new TableRun(seed);
+  return resultOf(seed, new TableRun(seed));
+}
+
+/** Runs one seed with settings from the ends of their ranges. */
+export function runExtremeTableSimulation(seed: number): SimResult<TableRun["counts"]> {
+  return resultOf(seed, new TableRun(seed, undefined, extremeOptions(seed)));
+}
+
+function resultOf(seed: number, run: TableRun): SimResult<TableRun["counts"]> {
   let violation: SimResult["violation"];
   try {
     run.toEnd();
@@ -43,13 +53,17 @@ export class TableRun {
   #term: Term | undefined;
 
   /** @param jobs the parts of the simulation `jobs`, which adds its own items. */
-  constructor(seed: number, jobs?: Pick<TableDependencies, "world" | "options" | "program">) {
+  constructor(
+    seed: number,
+    jobs?: Pick<TableDependencies, "world" | "options" | "program">,
+    extremes?: ReturnType<typeof extremeOptions>,
+  ) {
     this.world = jobs?.world ?? new World();
     const { world } = this;
     const random = new SeededRandom(seed);
     const [isCalm, hasManyLanes] = [seed % 5 === 0 && !jobs, seed % 100 === 7 && !jobs];
     const options =
-      jobs?.options ??
+      (jobs ?? extremes)?.options ??
       queueOptions({
         retry: { maxAttempts: 1_000, backoff: { maxMs: 3_000 } },
         // Such a window has room for a few items, so it sheds them all the time.
@@ -59,9 +73,10 @@ export class TableRun {
           !hasManyLanes && { rateLimit: { demand: { perSecond: 2, burst: 3 } } }),
       });
     const promises = new Promises(world, options);
-    promises.mayInterrupt = promises.mayCountLapses = !isCalm;
+    promises.isExtreme = extremes !== undefined;
+    promises.mayInterrupt = promises.mayCountLapses = !isCalm || promises.isExtreme;
     this.dependencies = {
-      ...{ world, random, promises, options, table: new TableModel(world) },
+      ...{ world, random, promises, options, ...extremes, table: new TableModel(world) },
       network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
       gatherMs: random.pick([0, 2, 20]),
       ...{ requestBytes: 200, isEncoded: seed % 32 === 1, watchesLate: true, isCrowded: false },
@@ -81,9 +96,13 @@ export class TableRun {
   toEnd(): void {
     const { world, promises, table } = this.dependencies;
     world.run(busyUntilMs, () => false);
-    const missing = () =>
+    const stateOf = (ticket: string) => table.stateOf(rowIdOf(ticket) ?? 0);
+    const unfinished = () =>
       promises.missing() ??
       (table.openRows > 0 ? new Violation("stuck", `${table.openRows} rows are open`) : undefined);
+    const missing = promises.isExtreme
+      ? () => missingAtExtremes(this.dependencies, stateOf)
+      : unfinished;
     // The schedule goes on adding, so the table is empty only between its times.
     while (world.nowMs < endAtMs && missing()) world.run(world.nowMs + 1_300, () => false);
     promises.checkRate();
@@ -130,7 +149,7 @@ export class TableRun {
     request.set([job.number >> 8, job.number]);
     const fate = random.chance(0.1) ? random.pick(["cancel", "expire"]) : "run";
     const delayMs = fate === "run" ? random.pick([0, 0, 0, 0, 500, 3_000]) : hourMs;
-    const deadlineMs = fate === "expire" ? 4_000 : undefined;
+    const deadlineMs = fate === "expire" ? 4_000 : this.dependencies.options.queue.deadlineMs;
     const priority = key.startsWith("tenant") ? 4 : random.pick([4, 4, 4, 7]);
     const row = table.insert({ request, priority, key, orderingKey, delayMs, deadlineMs });
     if (fate !== "run") Object.assign(job, { isDone: true, minAttempt: Infinity });
@@ -157,7 +176,7 @@ export class TableRun {
       const cancel = (sequence: number) => ({ type: "cancel", sequence }) as const;
       for (const pod of this.alive) pod.run(() => pod.visit(id, cancels ? cancel : undefined));
       if (cancels && table.stateOf(id) === "cancelled") this.counts.cancels += 1;
-      else if (cancels) this.#visit(id, cancels);
+      else if (cancels && table.stateOf(id) !== "expired") this.#visit(id, cancels);
     });
   }
 
