@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "../../../../../runtime/index.ts";
-import type { ChannelHandler } from "../../../../../sidecar/peers/channels.ts";
+import type { ChannelHandler, ChannelMessage } from "../../../../../sidecar/peers/channels.ts";
 import type {
   FrontMessage,
   ReliefMessage,
@@ -45,7 +45,8 @@ async function front(entrySizeBytes?: number) {
   const events: string[] = [];
   const channels = {
     open: (_node: string, _service: string, owner: ChannelHandler) => owners.push(owner),
-    send(_link: number, bytes: Uint8Array) {
+    send(_link: number, outgoing: ChannelMessage) {
+      const bytes = typeof outgoing === "function" ? outgoing() : outgoing;
       for (const message of decodeFrontMessages(bytes) ?? []) {
         if (message.type === "request") received.push(message);
         else events.push(`${message.type} with ${table.getCached("ann") ? "a" : "no"} hit`);
