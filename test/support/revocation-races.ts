@@ -22,6 +22,7 @@ const idioms: readonly (readonly Action[])[] = [
   ["renew", "renew", "setUser"],
   ["dropUser", "save", "renew", "setUser"],
   ["dropUser", "save", "setUser"],
+  ["dropUser", "save", "reload", "renew", "setUser"],
   ["carry"],
 ];
 const routeOf = (parts: typeof idioms) =>
@@ -35,16 +36,15 @@ interface Setting extends TestAppOptions {
 /** Runs a route that ignores errors, as many do. @returns their codes. */
 async function perform(session: TestSession, route: readonly Action[]): Promise<unknown[]> {
   const codes: unknown[] = [];
-  let { user } = session.data;
-  let isRenewed = false;
+  const { user } = session.data;
   const steps: Record<Action, () => unknown> = {
-    renew: () => session.renew().then(() => (isRenewed = true)),
-    carry: () => session.renewWithUser().then(() => (isRenewed = true)),
+    renew: () => session.renew(),
+    carry: () => session.renewWithUser(),
     setUser: () => (session.data.user = user),
     dropUser: () => delete session.data.user,
     note: () => (session.data.note = `${session.data.note ?? ""}.`),
     save: () => session.save(),
-    reload: () => session.reload().then(() => (user = isRenewed ? user : session.data.user)),
+    reload: () => session.reload(),
   };
   for (const action of route) {
     try {
@@ -110,6 +110,67 @@ export function testRevocationRaces(start: StartApp, setUp: () => Setting, numRu
       expect(await thief.get(`${url}/me`)).toBe(user);
     });
     await fc.assert(property, { numRuns });
+  });
+
+  /** Signs a user in, and requests a route. @returns whether the browser is still signed in. */
+  async function survives(
+    { revoke: _revoke, ...options }: Setting,
+    route: (session: TestSession, user: string, signOut: () => Promise<unknown>) => Promise<void>,
+  ): Promise<boolean> {
+    const [user, browser] = [randomUUID(), new Browser()];
+    const url: string = await start(options, {
+      "/me": ({ data }) => data.user,
+      "/sign-in": ({ data }) => void (data.user = user),
+      "/sign-out": ({ data }) => void delete data.user,
+      "/route": async (session) => {
+        await route(session, user, () => browser.get(`${url}/sign-out`));
+        session.data.user = user;
+        await session.save().catch(() => delete session.data.user);
+      },
+    });
+    await browser.get(`${url}/sign-in`);
+    await browser.get(`${url}/route`);
+    return (await browser.get(`${url}/me`)) === user;
+  }
+
+  test("a session also descends from the one that its request read before a reload", async () => {
+    const setting = setUp();
+    const isSignedIn = await survives(setting, async (session, user, signOut) => {
+      await signOut();
+      await setting.revoke(user);
+      await session.reload();
+      await session.renew();
+    });
+    expect(isSignedIn).toBe(false);
+  });
+
+  test.each(["id", "handle"])(
+    "a revocation by %s stops a renewal that is in flight",
+    async (by) => {
+      const setting = setUp();
+      const { sessions } = setting;
+      const isSignedIn = await survives(setting, async (session) => {
+        const { id } = session;
+        await session.renew();
+        await sessions.revoke(by === "id" ? { id } : { handle: sessions.handleOf(id) });
+      });
+      expect(isSignedIn).toBe(false);
+    },
+  );
+
+  test("a session that has had twenty tags is renewed with its current ones", async () => {
+    const tagsOf: Setting["tagsOf"] = ({ user, note }) => [user ?? [], note ?? []].flat();
+    const isSignedIn = await survives({ ...setUp(), tagsOf }, async (session) => {
+      for (let team = 0; team < 20; team += 1) {
+        session.data.note = `team ${team}`;
+        await session.save();
+        // With this reload, the saves are like those of twenty requests.
+        await session.reload();
+      }
+      await session.renew();
+      session.data.note = "team 19";
+    });
+    expect(isSignedIn).toBe(true);
   });
 
   test("no renewal is refused because of an earlier revocation, or that of another tag", async () => {

@@ -58,7 +58,7 @@ export interface TestAppOptions {
   readonly sessions: SessionCacheManager;
   readonly compareAndSet?: boolean;
   /** @default the user */
-  readonly tagsOf?: () => readonly string[];
+  readonly tagsOf?: (session: SessionFields) => readonly string[];
   /** Of the cookie, ms; undefined: as long as the browser runs. */
   readonly maxAge?: number | undefined;
 }

@@ -17,11 +17,17 @@
  * if that has none, setting one is a sign-in.
  */
 import type { InheritedTag, SessionVersion } from "../index.ts";
+import type { Origin } from "./origin.ts";
+
+/** The limit of the option `inherits`. A write that brings back a forgotten tag is refused. */
+const maxInheritedTags = 8;
 
 const ancestries = new WeakMap<object, Ancestry>();
 
 /** The tags that the earlier sessions of one request have had. */
 export class Ancestry {
+  /** What the request had read before it first called `reload`. */
+  beforeReload: Origin | undefined;
   readonly #tags = new Map<string, InheritedTag>();
 
   static of(request: object): Ancestry {
@@ -40,7 +46,10 @@ export class Ancestry {
 
   /** Records that a session has just been stored with these tags. */
   addStored(tags: readonly string[], id: string, version: SessionVersion): void {
-    for (const tag of tags) this.#tags.set(tag, { tag, id, version });
+    for (const tag of tags) {
+      this.#tags.delete(tag);
+      this.#tags.set(tag, { tag, id, version });
+    }
   }
 
   /** Records that a session had these tags when it was read. Newer knowledge stays. */
@@ -54,6 +63,9 @@ export class Ancestry {
    * @param renewedId The id, if the write renews it. It would otherwise forget its former tags.
    */
   inheritedBy(tags: readonly string[], renewedId: string | undefined): InheritedTag[] {
-    return [...this.#tags.values()].filter(({ tag, id }) => tags.includes(tag) || id === renewedId);
+    const newestFirst = [...this.#tags.values()].toReversed();
+    const written = newestFirst.filter(({ tag }) => tags.includes(tag));
+    const former = newestFirst.filter(({ tag, id }) => !tags.includes(tag) && id === renewedId);
+    return [...written, ...former].slice(0, maxInheritedTags);
   }
 }

@@ -235,15 +235,16 @@ export class CallbackStore<Data extends SessionData> {
     return this.#requestOf?.(session) ?? session;
   }
 
-  /** Adds the tags to the ancestry that the request has read, and has removed by a save. */
-  async #recordDroppedTags({ id, read, value }: Origin, session: Data): Promise<void> {
-    if (read === undefined || value === read.value) return;
-    const [had, has] = [
-      await this.#tagsIn(read.value, session),
-      await this.#tagsIn(value, session),
-    ];
-    const dropped = had.filter((tag) => !has.includes(tag));
-    Ancestry.of(this.#ownerOf(session)).addRead(dropped, id, read.version);
+  /** Adds the tags to the ancestry that the request has read, and lost by a save or a reload. */
+  async #recordDroppedTags(origin: Origin, session: Data): Promise<void> {
+    const ancestry = Ancestry.of(this.#ownerOf(session));
+    const current = await this.#tagsIn(origin.value, session);
+    for (const earlier of [origin, ancestry.beforeReload]) {
+      if (earlier?.read === undefined) continue;
+      const read = await this.#tagsIn(earlier.read.value, session);
+      const dropped = read.filter((tag) => !current.includes(tag));
+      ancestry.addRead(dropped, earlier.id, earlier.read.version);
+    }
   }
 
   /**
@@ -275,7 +276,11 @@ export class CallbackStore<Data extends SessionData> {
     if (renew) await this.#prepareAncestor(origin, session);
     const ancestry = Ancestry.of(this.#ownerOf(session));
     const tags = await this.#tagsIn(write.value, session);
-    const inherits = ancestry.inheritedBy(tags, renew ? origin.id : undefined);
+    // A tag that has just been reloaded needs no ancestor, which may be hours old on a WebSocket.
+    const isAsRead = origin.value === origin.read?.value;
+    const held = isAsRead ? await this.#tagsIn(origin.value, session) : [];
+    const regained = tags.filter((tag) => !held.includes(tag));
+    const inherits = ancestry.inheritedBy(regained, renew ? origin.id : undefined);
     const options = inherits.length === 0 ? write.options : { ...write.options, inherits };
     try {
       const version = await this.#write(origin, session, { ...write, options });

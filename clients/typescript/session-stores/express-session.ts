@@ -6,6 +6,7 @@ import { promisify } from "node:util";
 import { type Session, type SessionData, Store } from "express-session";
 import { Ancestry } from "./ancestry.ts";
 import { CallbackStore, type Done, type SpillwayStoreOptions } from "./callback-store.ts";
+import { originOf } from "./origin.ts";
 
 export type { Done, SpillwayStoreOptions };
 
@@ -26,7 +27,7 @@ export class SpillwayStore extends Store {
   readonly #store: CallbackStore<SessionData>;
   /** Sessions that were generated for a request and never written. */
   readonly #unsaved = new WeakSet();
-  /** The session that each request has read, which `destroy` takes away from it. */
+  /** The session that each request has read, which `destroy` and `reload` take away from it. */
   readonly #read = new WeakMap<Request, Session & SessionData>();
   #generate: (request: Request) => void = () => undefined;
 
@@ -90,10 +91,13 @@ export class SpillwayStore extends Store {
       await promisify((done: Done) => this.destroy(request.sessionID, done))();
     }
     Ancestry.forget(request);
+    this.#read.delete(request);
     this.generate(request);
   }
 
   override createSession(request: Request, data: SessionData): Session & SessionData {
+    const earlier = this.#read.get(request);
+    if (earlier !== undefined) Ancestry.of(request).beforeReload ??= originOf(earlier, earlier.id);
     const session = super.createSession(request, data);
     this.#read.set(request, session);
     return session;

@@ -3,10 +3,11 @@
  * @module spillway/fastify-session
  */
 import { promisify } from "node:util";
-import type { FastifySessionOptions, SessionStore } from "@fastify/session";
+import type { FastifySessionObject, FastifySessionOptions, SessionStore } from "@fastify/session";
 import { SdkError } from "../index.ts";
 import { Ancestry } from "./ancestry.ts";
 import { CallbackStore, type Done, type SpillwayStoreOptions } from "./callback-store.ts";
+import { originOf } from "./origin.ts";
 
 export type { Done, SpillwayStoreOptions };
 
@@ -30,6 +31,16 @@ function requestOf(session: object): { readonly session: unknown } | undefined {
 }
 
 /**
+ * A store cannot tell a reload from the read of another request. So each session that is read gets
+ * this member, which hides the method of @fastify/session. JSON leaves it out.
+ */
+function reload(this: FastifySessionObject, ...given: unknown[]): unknown {
+  Ancestry.of(requestOf(this) ?? this).beforeReload ??= originOf(this, this.sessionStoreId);
+  const inherited: unknown = Reflect.get(Reflect.getPrototypeOf(this) ?? {}, "reload");
+  return typeof inherited === "function" ? Reflect.apply(inherited, this, given) : undefined;
+}
+
+/**
  * Stores the sessions of `@fastify/session` in a table that all processes of the pod share. A
  * session's id there is its `sessionStoreId`.
  * @example
@@ -45,6 +56,13 @@ export class SpillwayStore extends CallbackStore<Session> implements SessionStor
   /** @throws {SdkError} `INVALID_OPTION`. */
   constructor(options: SpillwayStoreOptions<Session>) {
     super(options, { requestOf });
+  }
+
+  /** Reads a session. The callback gets undefined if there is none. */
+  override get(id: string, callback: (error: unknown, session?: Session | null) => void): void {
+    super.get(id, (error, session) =>
+      callback(error, session && Object.assign(session, { reload })),
+    );
   }
 
   /**

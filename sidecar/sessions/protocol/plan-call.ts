@@ -12,7 +12,13 @@ import {
 } from "./next-record.ts";
 import { type CallResult, type KeyCall, writtenValueOf } from "./messages.ts";
 import { applyChange } from "./operations.ts";
-import { findRetained, retainsUnbarred, withBarredTag, withRetainedTags } from "./retained-tags.ts";
+import {
+  findRetained,
+  mayPushOut,
+  retainsUnbarred,
+  withBarredTag,
+  withRetainedTags,
+} from "./retained-tags.ts";
 
 /** The response to a call, and the write that it needs. */
 export interface Plan {
@@ -51,7 +57,9 @@ export function planCall(call: KeyCall, term: number, context: RecordContext): P
   const earlierTags = [...(found?.tags ?? []), ...((isCommitted ? [] : found?.formerTags) ?? [])];
   const isUnlisted = (tag: string): boolean =>
     record.tags?.includes(tag) !== true && findRetained(record, tag, context.nowMs) === undefined;
-  const lostTags = [...new Set(earlierTags)].filter(isUnlisted);
+  const lostTags = [...new Set(earlierTags)].filter(
+    (tag) => isUnlisted(tag) || mayPushOut(record, tag),
+  );
   if (found !== undefined && lostTags.length > maxFormerTags) {
     // Once `found` is committed, its former tags are gone for good. The front sends the call again.
     return { result: { type: "moved" }, record: { ...found, term }, changes: "none" };

@@ -15,15 +15,19 @@
  * That is safe because the SDK's store refuses every later save of a request that began before it.
  * The renewing request may still bring a tag back, so those that it *inherits* stay retained.
  *
- * **The limit.** No tag makes room for a newer one, and one that comes back keeps its place. So a
- * thief who signs in with many accounts cannot push out the victim's, which was there first.
+ * **The limit.** The first 8 tags never make room for a newer one, and one that comes back keeps
+ * its place. So a thief who signs in with many accounts cannot push out the victim's, which was
+ * there first. The other 4 places are for the latest tags, which a successor may inherit.
  */
 import {
   latestExpiryMs,
-  maxFormerTags,
+  maxRetainedTags,
+  maxTags,
   type RetainedTag,
   type SessionRecord,
 } from "../store/records/index.ts";
+
+const firstCount = maxRetainedTags - maxTags;
 
 /** The retained tags of the record that replaces `found`, and has `nextTags`. */
 export function retainedTagsAfter(
@@ -41,7 +45,13 @@ export function retainedTagsAfter(
     if (losesTag || all.has(tag)) all.set(tag, { tag, untilMs, isBarred: false });
   }
   const retained = [...all.values()].filter((it) => it.untilMs > nowMs);
-  return retained.length === 0 ? undefined : retained.slice(0, maxFormerTags);
+  return retained.length === 0 ? undefined : withinLimit(retained, tags);
+}
+
+function withinLimit(retained: readonly RetainedTag[], latest: readonly string[]): RetainedTag[] {
+  const rank = ({ tag }: RetainedTag): number => Number(latest.includes(tag));
+  const later = retained.slice(firstCount).toSorted((one, other) => rank(one) - rank(other));
+  return [...retained.slice(0, firstCount), ...later.slice(-maxTags)];
 }
 
 /** @returns undefined unless the record still retains the tag. */
@@ -53,6 +63,11 @@ export function findRetained(
   return record?.retainedTags?.find((it) => it.tag === tag && it.untilMs > nowMs);
 }
 
+/** Whether the record retains the tag in one of the places that a newer tag may take. */
+export function mayPushOut({ retainedTags = [] }: SessionRecord, tag: string): boolean {
+  return retainedTags.findIndex((it) => it.tag === tag) >= firstCount;
+}
+
 /** Whether the record retains the tag, and no revocation has barred it. */
 export function retainsUnbarred(
   record: SessionRecord | undefined,
@@ -62,7 +77,7 @@ export function retainsUnbarred(
   return findRetained(record, tag, nowMs)?.isBarred === false;
 }
 
-/** The record with further retained tags, as far as it has room for them. */
+/** The record with further retained tags. */
 export function withRetainedTags(
   record: SessionRecord,
   tags: readonly string[],
@@ -72,7 +87,7 @@ export function withRetainedTags(
   const further = [...new Set(tags)]
     .filter((tag) => findRetained(record, tag, nowMs) === undefined)
     .map((tag) => ({ tag, untilMs: latestExpiryMs(record), isBarred: false }));
-  return { ...record, retainedTags: [...current, ...further].slice(0, maxFormerTags) };
+  return { ...record, retainedTags: withinLimit([...current, ...further], tags) };
 }
 
 /** The record with the tag barred, if it retains it. */

@@ -17,7 +17,9 @@ import {
   type EntryPageRequest,
   type WriteResult,
   type WriteLifetime,
+  revoked,
 } from "../table/index.ts";
+import type { InheritedTag } from "../session-values.ts";
 import { realWallClock, type WallClock } from "../../../runtime/clock.ts";
 import { maxDurationMs } from "../../../runtime/duration.ts";
 import { driftFactor } from "../protocol/timing.ts";
@@ -35,8 +37,8 @@ export interface SessionToWrite extends WriteLifetime {
    * there is one.
    */
   readonly expected?: Stamp | undefined;
-  /** The write is refused if it has one of these tags, and that was revoked since the version. */
-  readonly inherits?: readonly { readonly tag: string; readonly version: Stamp }[] | undefined;
+  /** As in the message `WriteSession`. */
+  readonly inherits?: readonly InheritedTag[] | undefined;
 }
 
 /** Called for each entry that this process removes. It must not throw. */
@@ -207,6 +209,12 @@ export class SharedTable {
   set(id: string, session: SessionToWrite): WriteResult {
     return this.#write((attachment, nowMs) => {
       const { table, key, tag } = attachment;
+      const inherits = session.inherits?.filter((it) => session.tags?.includes(it.tag));
+      for (const ancestor of inherits ?? []) {
+        key.load(ancestor.id);
+        const isRevoked = table.isRevoked(key, nowMs);
+        if (isRevoked !== false) return isRevoked === busy ? busy : revoked;
+      }
       const entry: NewEntry = {
         value: session.value,
         expiresAtMs: nowMs + Math.min(session.ttlMs, session.maxAgeMs),
@@ -217,12 +225,10 @@ export class SharedTable {
           tag.load(text);
           return tag.asTag;
         }),
-        inherits: session.inherits
-          ?.filter((it) => session.tags?.includes(it.tag))
-          .map((it) => {
-            tag.load(it.tag);
-            return { tag: tag.asTag, version: it.version };
-          }),
+        inherits: inherits?.map((it) => {
+          tag.load(it.tag);
+          return { tag: tag.asTag, version: it.version };
+        }),
       };
       key.load(id);
       return table.set(key, entry, nowMs, session.expected);

@@ -7,6 +7,7 @@ import { type Stamp, stampMs } from "../../../runtime/pure/stamp.ts";
 import { UnknownFormatError } from "../../../runtime/pure/unknown-format.ts";
 import {
   maxFormerTags,
+  maxRetainedTags,
   maxPrefixes,
   maxTags,
   type RetainedTag,
@@ -26,7 +27,7 @@ export const maxBytesBeforeValue =
   headerBytes +
   (maxTags + maxFormerTags + maxPrefixes) * tagBytes +
   barBytes +
-  maxFormerTags * retainedBytes;
+  maxRetainedTags * retainedBytes;
 
 /** Offsets in the header. */
 const at = {
@@ -36,7 +37,7 @@ const at = {
   formerTags: 3,
   prefixes: 4,
   retainedTags: 5,
-  /** One bit for each retained tag. */
+  /** Two bytes, with one bit for each retained tag. */
   barredTags: 6,
   firstVersion: 8,
   version: 16,
@@ -96,7 +97,7 @@ function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
       barredBits |= Number(isBarred) << index;
     }
     to[first + at.retainedTags] = record.retainedTags.length;
-    to[first + at.barredTags] = barredBits;
+    to.writeUInt16LE(barredBits, first + at.barredTags);
   }
   if (value !== undefined) to.set(value, next);
 }
@@ -147,7 +148,8 @@ export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
   if (view.length < valueAt || view[at.layout] !== layoutVersion) return undefined;
   if (
     tagCount > maxTags ||
-    Math.max(formerCount, retainedCount) > maxFormerTags ||
+    formerCount > maxFormerTags ||
+    retainedCount > maxRetainedTags ||
     prefixCount > maxPrefixes
   )
     return undefined;
@@ -202,7 +204,7 @@ function retainedTagsAt(view: Buffer, first: number, count: number): RetainedTag
     return {
       tag: view.toString("latin1", tagAt, tagAt + tagBytes),
       untilMs: view.readDoubleLE(tagAt + tagBytes),
-      isBarred: ((view[at.barredTags] ?? 0) & (1 << index)) !== 0,
+      isBarred: (view.readUInt16LE(at.barredTags) & (1 << index)) !== 0,
     };
   });
 }

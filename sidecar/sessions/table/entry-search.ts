@@ -91,6 +91,7 @@ export class EntrySearch<Value extends Uint8Array> {
 
   /**
    * Returns the stored keys that have the sets and fingerprint of `key`. Only its hash is used.
+   * Tombstones count, because a request may be renewing their sessions.
    * @returns undefined if a live process holds the lock of one of its sets.
    */
   keysMatchingHash(key: TableKey, nowMs: number): readonly Uint8Array[] | undefined {
@@ -100,7 +101,8 @@ export class EntrySearch<Value extends Uint8Array> {
         set,
         false,
         (at, way) =>
-          setWays.fingerprintOf(set, way) === key.fingerprint && slots.isAlive(at, nowMs),
+          setWays.fingerprintOf(set, way) === key.fingerprint &&
+          (slots.isTombstone(at) ? !slots.isExpired(at, nowMs) : slots.isAlive(at, nowMs)),
       ),
     );
     if (found.includes(undefined)) return undefined;

@@ -170,6 +170,12 @@ export class SessionTable<Value extends Uint8Array> {
     return found === true ? this.#value : found;
   }
 
+  /** Whether the key has the tombstone of a revocation. It counts neither a hit nor a miss. */
+  isRevoked(key: TableKey, nowMs: number): boolean | typeof busy {
+    const found = this.#read(key, nowMs, "nothing");
+    return found === busy ? busy : found === revoked;
+  }
+
   /**
    * Reads a cache entry. It always reads the clock: this process may have been paused.
    * @param staleMs how long ago its lease may have ended.

@@ -258,8 +258,8 @@ export const mutations: readonly SourceBreak[] = [
     name: "newer-tags-push-out-a-retained-one",
     checker: "test/unit/sidecar/sessions/protocol/next-record.tags.test.ts",
     file: "sidecar/sessions/protocol/retained-tags.ts",
-    from: "retained.slice(0, maxFormerTags)",
-    to: "retained.slice(-maxFormerTags)",
+    from: "withinLimit(retained, tags)",
+    to: "retained.slice(-maxRetainedTags)",
   },
   {
     name: "closed-front-loses-its-lease-early",

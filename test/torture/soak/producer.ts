@@ -126,6 +126,15 @@ function useSessions(): void {
     get: (id) => Promise.all([sessions.get(id), sessions.get(fresh())]),
     touch: (id) => sessions.touch(id, { ttlMs: 9_000 }),
     delete: (id) => sessions.delete(id),
+    renew: async (id, tag) => {
+      const version = await sessions.set(id, tag);
+      await sessions.delete(id);
+      await sessions.set(fresh(), tag, {
+        ttlMs: 5_000,
+        tags: [tag],
+        inherits: [{ tag, id, version }],
+      });
+    },
     list: (_id, tag) => sessions.list({ tag }),
     revoke: (_id, tag) => sessions.revoke({ tag }),
   };

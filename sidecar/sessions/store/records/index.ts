@@ -10,12 +10,10 @@ export {
   compareRecords,
   type Entry,
   latestExpiryMs,
-  maxFormerTags,
-  maxPrefixes,
-  maxTags,
   newerRecord,
   type RetainedTag,
   retainedUntilMs,
   type SessionRecord,
 } from "./record.ts";
+export { maxFormerTags, maxPrefixes, maxRetainedTags, maxTags } from "./record-limits.ts";
 export type { Cursor, RecordStore, StateStore, TermStore } from "./stores.ts";

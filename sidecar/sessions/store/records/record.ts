@@ -53,18 +53,6 @@ export interface RetainedTag {
 /** A key and its record. */
 export type Entry = readonly [key: string, record: SessionRecord];
 
-/** The limit of `tags`. */
-export const maxTags = 4;
-
-/**
- * The limit of `formerTags`, and of `retainedTags`. It is at least that of `tags`, because one
- * write may remove them all.
- */
-export const maxFormerTags = 8;
-
-/** The limit of `prefixes`: the empty one, and four that end in a colon. */
-export const maxPrefixes = 5;
-
 /**
  * A record is retained this long after its expiry, because clocks differ and writes may be in
  * flight. For a tombstone it is at most its own lifetime again, because anyone can delete invented

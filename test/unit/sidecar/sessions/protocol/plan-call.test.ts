@@ -21,7 +21,7 @@ function write(
 }
 
 const session = plan(write({ tags: ["ann"] })).record;
-/** It can retain no further tag, so one that it loses becomes a former tag. */
+/** It has no lasting place for a further tag, so one that it loses becomes a former tag. */
 const crowded = session && {
   ...session,
   retainedTags: Array.from({ length: maxFormerTags }, (_, index) => {
@@ -91,8 +91,8 @@ test("former tags stay within their limit, and none is dropped before a record i
       unconfirmed.splice(0, unconfirmed.length - 1);
     }
     found = isRetried ? plan(call, first.record, { term }).record : first.record;
-    expect(found?.formerTags?.toSorted()).toEqual(unconfirmed.toSorted());
-    expect(unconfirmed.length).toBeLessThanOrEqual(maxFormerTags);
+    expect(found?.formerTags).toEqual(expect.arrayContaining(unconfirmed));
+    expect(found?.formerTags?.length).toBeLessThanOrEqual(maxFormerTags);
     unconfirmed.push(`tag ${term}`);
   }
 });
