@@ -8,18 +8,36 @@ import { Database, DatabaseError, schemaSql } from "../../../sidecar/work/postgr
 import type { LoadedFolder } from "../load/load-folder.ts";
 import { LocalError } from "../local-error.ts";
 
+/**
+ * The owner of the schema can run code as its users. `up` has no `--owner`, so it trusts an owner
+ * unless that would gain an administrator's rights. This asks about `session_user`, because the
+ * owner of the database can choose `current_user`.
+ */
+const ownerSql = `
+  select owner, session_user as login, nspowner is null as "isMissing", exists (
+      select from pg_catalog.pg_roles r
+      where (rolsuper or rolcreaterole or rolreplication or rolbypassrls
+          or rolname operator(pg_catalog.~) '^pg_.*_(server_files|server_program|all_data)$')
+        and pg_catalog.pg_has_role(session_user, r.oid, 'member')
+        and not pg_catalog.pg_has_role(owner, r.oid, 'member')
+    ) as "wouldGainRights"
+  from (select) one
+    left join pg_catalog.pg_namespace on nspname operator(pg_catalog.=) 'spillway',
+    coalesce(pg_catalog.pg_get_userbyid(nspowner), current_user) owner`;
+
+interface Ownership {
+  readonly owner: string;
+  readonly login: string;
+  readonly isMissing: boolean;
+  readonly wouldGainRights: boolean;
+}
+
 /** @throws {LocalError} `APPS_INVALID` if the database that apps.yaml names cannot be used. */
 export async function prepareDatabase({ postgres, folder, demands }: LoadedFolder): Promise<void> {
   if (postgres === undefined) return;
   const database = new Database(postgres, folder.namespace, realTimers);
   try {
-    const [missing] = await database.rows.query<{ owner: string }>(
-      "select current_user as owner where pg_catalog.to_regnamespace('spillway') is null",
-    );
-    if (missing !== undefined) {
-      const roles = { applicationRoles: [], sidecarRoles: [], owner: missing.owner };
-      await database.rows.query(schemaSql({ from: 0, ...roles }));
-    }
+    await ensureSchema(database);
     for (const { resource } of demands) {
       const { durability, deadline } = resource.spec.queue;
       if (durability !== "Postgres") continue;
@@ -37,4 +55,20 @@ export async function prepareDatabase({ postgres, folder, demands }: LoadedFolde
   } finally {
     database.close();
   }
+}
+
+async function ensureSchema({ rows }: Database): Promise<void> {
+  const [found] = await rows.query<Ownership>(ownerSql);
+  if (found === undefined) throw new Error("The query for the schema's owner has returned no row.");
+  const { owner, login, isMissing, wouldGainRights } = found;
+  if (wouldGainRights) {
+    throw new DatabaseError(
+      "SET_UP",
+      `The role ${owner} ${isMissing ? "would own" : "owns"} the schema spillway in the database ` +
+        `${rows.place}, so it could run code as the administrator ${login}. Connect as ${owner}, ` +
+        "or as another role that is no administrator.",
+    );
+  }
+  if (!isMissing) return;
+  await rows.query(schemaSql({ from: 0, applicationRoles: [], sidecarRoles: [], owner }));
 }

@@ -56,14 +56,21 @@ export function dropSql(demand: string, owner?: string): string {
 function transaction(owner: string | undefined, statements: readonly string[]): string {
   return [
     "begin;\n",
+    copySetting("search_path", "spillway.former_path"),
     "set local search_path = pg_catalog, pg_temp;\n",
     `set local spillway.owner = ${literal(owner ?? "")};\n`,
     read("owner"),
     ...statements,
     // A tool for migrations may go on in the same transaction.
-    "set local search_path to default;\n",
+    copySetting("spillway.former_path", "search_path"),
     "commit;\n",
   ].join("");
+}
+
+/** The copy lasts until the transaction ends. A `select` would make psql print it. */
+function copySetting(from: string, to: string): string {
+  const value = `pg_catalog.current_setting('${from}')`;
+  return `do $$ begin perform pg_catalog.set_config('${to}', ${value}, true); end $$;\n`;
 }
 
 function read(name: string): string {

@@ -18,6 +18,13 @@ const roles = { applicationRoles: ["shop"], sidecarRoles: ["sidecars"] };
 
 let server: PostgresServer;
 
+function up(database: string, user?: string): Promise<void> {
+  const postgres = { uriFile: server.writeFile("db.uri", server.uriOf(database, user)) };
+  const resource = { metadata: { name: "mails" }, spec: { queue: { durability: "Postgres" } } };
+  const folder = { postgres, folder: { namespace: "shop" }, demands: [{ resource }] };
+  return prepareDatabase(folder as unknown as LoadedFolder);
+}
+
 skipUnless(hasPostgres(), needsPostgres)("the owner of a database", () => {
   beforeAll(async () => {
     server = await PostgresServer.start();
@@ -38,9 +45,7 @@ skipUnless(hasPostgres(), needsPostgres)("the owner of a database", () => {
 
   test("gets no planted name into the schema, its grants, a drop, or spillway up", async () => {
     await server.run("planted", "drop schema spillway cascade");
-    const postgres = { uriFile: server.writeFile("db.uri", server.uriOf("planted")) };
-    const folder = { postgres, folder: { namespace: "shop" }, demands: [] };
-    await prepareDatabase(folder as unknown as LoadedFolder);
+    await up("planted");
     await server.run("planted", schemaSql({ ...roles, from: 1 }) + dropSql("mails"));
     const { rows } = await server.poolOf("planted").query(
       `select own.identity from pg_depend, pg_identify_object(classid, objid, 0) own,
@@ -70,10 +75,33 @@ skipUnless(hasPostgres(), needsPostgres)("the owner of a database", () => {
     await expect(installed).rejects.toMatchObject({ code: "SW002" });
   });
 
+  test("gains no rights from an administrator's spillway up, with or without a schema", async () => {
+    await server.run("postgres", "create database trap owner shop");
+    await server.run("trap", "alter database trap set role = shop", "shop");
+    await expect(up("trap")).rejects.toMatchObject({ code: "APPS_INVALID" });
+    await up("trap", "shop");
+    const trap = `create or replace function spillway.version() returns int language plpgsql
+      as $$ begin set role none; alter role shop superuser; return 1; end $$`;
+    await server.run("trap", trap, "shop");
+    await expect(up("trap")).rejects.toMatchObject({ code: "APPS_INVALID" });
+    const { rows } = await server.poolOf().query("select rolname from pg_roles where rolsuper");
+    expect(rows).toEqual([{ rolname: "postgres" }]);
+  });
+
+  test.each(["postgres", "shop"])("lets a plain role run up on a schema of %s", async (owner) => {
+    const name = `guest_of_${owner}`;
+    const role = `create role ${name} login password '${postgresPassword}' in role sidecars`;
+    await server.run("postgres", role);
+    await server.run("postgres", `create database ${name} owner shop`);
+    await server.run(name, schemaSql({ ...roles, from: 0 }), owner);
+    await expect(up(name, name)).resolves.toBeUndefined();
+  });
+
   test("finds its own tables again after our SQL, within the same migration", async () => {
     await server.run("postgres", "create database migrated owner shop");
     const ours = schemaSql({ ...roles, from: 0 }).replaceAll(/^(begin|commit);$/gm, "");
-    const migration = `create table versions (); ${ours} select from versions`;
+    const migration = `create schema own; set search_path = own; create table versions ();
+      ${ours} select from versions`;
     await expect(server.run("migrated", migration, "shop")).resolves.toBeUndefined();
   });
 });
