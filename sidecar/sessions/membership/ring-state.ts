@@ -31,8 +31,8 @@ import { type AcceptorState, maxMembers, type RingEpoch } from "../ring/index.ts
 
 /** A spec of 64 KiB, the lists of certificates, and two epochs. */
 const maxMessageBytes = 96 * 1_024;
-/** The member `format` of the file. Raise it when `Acceptor` changes. */
-const formatVersion = 1;
+/** The member `format` of the file. Raise it when `Acceptor` or the other members change. */
+const formatVersion = 2;
 
 export function acceptorMessageOf({ epoch, promised, accepted, isVoter }: AcceptorState): Acceptor {
   const messageOf = (it: RingEpoch | undefined) =>

@@ -38,10 +38,10 @@ test("a file in which a number or a name has changed is refused", () => {
   }
 });
 
-test("the file of a later release is refused, without the advice to delete it", () => {
+test.each([1, 3])("a file of format %i is refused, and not called damaged", (format) => {
   const file = join(temporaryFolder(), "logins.json");
-  writeFileSync(file, JSON.stringify({ format: 2, isVoter: true }));
-  expect(() => readAcceptorFile(file)).toThrow(/format 2.*Nothing was deleted/);
+  writeFileSync(file, JSON.stringify({ format, isVoter: true }));
+  expect(() => readAcceptorFile(file)).toThrow(/format \d.*Nothing was deleted/);
 });
 
 test("an invalid epoch is refused", () => {
