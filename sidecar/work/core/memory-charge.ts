@@ -40,6 +40,8 @@ export interface Charge {
   readonly endedBytes: number;
   /** The part of `endedBytes` that is evicted first. It is all on the heap. */
   readonly expendableBytes: number;
+  /** Demands divide the memory for unsaved records by this weight (../items/batches.ts). */
+  readonly batchWeight: number;
 }
 
 /** The parts that have a limit. */
@@ -89,7 +91,8 @@ export function chargeOf(
   endedBytes = 0,
   expendableBytes = 0,
 ): Charge {
-  return { heapBytes, totalBytes: heapBytes + payloadBytes, endedBytes, expendableBytes };
+  const totalBytes = heapBytes + payloadBytes;
+  return { heapBytes, totalBytes, endedBytes, expendableBytes, batchWeight: 0 };
 }
 
 export function addCharges(one: Charge, other: Charge, factor = 1): Charge {
@@ -98,6 +101,7 @@ export function addCharges(one: Charge, other: Charge, factor = 1): Charge {
     totalBytes: one.totalBytes + factor * other.totalBytes,
     endedBytes: one.endedBytes + factor * other.endedBytes,
     expendableBytes: one.expendableBytes + factor * other.expendableBytes,
+    batchWeight: one.batchWeight + factor * other.batchWeight,
   };
 }
 
@@ -135,6 +139,14 @@ export function sharesToEvict(
   const bytes = Math.min(excessBytes(sum, limit, expendableAboveShare), sum.expendableBytes);
   const expendable = Math.max(0, bytes) / Math.max(1, sum.expendableBytes);
   return { expendable, ended: endedShareToEvict(withoutExpendable(sum), limit) };
+}
+
+/** Whether a Demand may have to evict. An idle one does not know that its weight counts less. */
+export function mayNeedEviction(memory: PodMemory): boolean {
+  const { limit, others } = memory;
+  if (others.batchWeight > 0 && excessBytes(others, limit, expendableAboveShare) > 0) return true;
+  const { expendable, ended } = sharesToEvict(noCharge, memory);
+  return expendable > 0 || ended > 0;
 }
 
 function withoutExpendable(charge: Charge): Charge {

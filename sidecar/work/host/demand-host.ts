@@ -484,7 +484,7 @@ export class DemandHost implements ChannelHandler {
   /** Passes a memory sample to the queue. See the input `memory` of `DemandInput`. */
   memorySampled(isShort: boolean, dropBytes: number): void {
     // A queue needs a tick to notice that another Demand has made room, or needs some.
-    const needsTick = this.lacksMemory || this.#events.ledger.mustEvict;
+    const needsTick = this.lacksMemory || this.#events.ledger.mayNeedEviction;
     if (isShort === this.#isShortOfMemory && dropBytes === 0 && !needsTick) return;
     this.#isShortOfMemory = isShort;
     const maxBytes = this.#added.bytes - dropBytes;

@@ -3,9 +3,9 @@ import { type MemoryLimits, thresholds } from "../../../runtime/process/memory-a
 import {
   addCharges,
   type Charge,
+  mayNeedEviction,
   noCharge,
   type PodMemory,
-  sharesToEvict,
 } from "../core/memory-charge.ts";
 import type { HostComponents } from "./host-components.ts";
 
@@ -30,6 +30,7 @@ export function chargeLimit({ limitBytes, heapLimitBytes }: MemoryLimits): Charg
     heapBytes: Math.floor(Math.max(heapBytes, minShare * heapLimitBytes)),
     endedBytes: 0,
     expendableBytes: 0,
+    batchWeight: 0,
   };
 }
 
@@ -52,12 +53,10 @@ export class MemoryLedger {
     this.#charges.delete(demand);
   }
 
-  /** Whether ended items or expendable records must give way in this node. */
-  get mustEvict(): boolean {
+  /** Whether ended items or expendable records may have to give way in this node. */
+  get mayNeedEviction(): boolean {
     const memory = this.memoryFor("");
-    if (memory === undefined) return false;
-    const { expendable, ended } = sharesToEvict(noCharge, memory);
-    return expendable > 0 || ended > 0;
+    return memory !== undefined && mayNeedEviction(memory);
   }
 
   /** Undefined for an embedded node, which does not know how much its program needs. */

@@ -16,12 +16,17 @@
  * last page seals the batch. ../queue/batch-calls.ts says when a page fits.
  *
  * **Eviction.** A record without open items is *expendable* (../core/memory-charge.ts) once its
- * parent has saved the result. A parent that was cancelled or has expired never does, so a record
- * is *abandoned* after an idle hour. But its parent may only be paused or dead, so abandoned
- * records are expendable only beyond an eighth of the memory, the oldest first.
+ * parent has saved the result. A parent that was cancelled or has expired never does, but it looks
+ * like one that waits behind a backlog. So unsaved records are expendable only beyond half of a
+ * pod's memory, the oldest first. A parent takes more than its record, so the backlog of a whole
+ * pod fits. A record is *abandoned* after an idle hour, and those keep only an eighth.
+ *
+ * The Demands of a pod divide both shares by the square roots of their unsaved bytes. With equal
+ * parts, nearly empty Demands would waste theirs. With proportional parts, a flood in one Demand
+ * would evict the few records of another.
  *
  * A forgotten batch looks like a new one. Two rules keep its first page from being added again:
- * - **The pin** is for later attempts. A record is not abandoned before its parent has saved that
+ * - **The pin** is for later attempts. A record is not expendable before its parent has saved that
  *   it has a page. From then on, every attempt notices the loss.
  * - **The fence** is for former attempts, however long they were frozen. A parent looks, saves a
  *   checkpoint, and sends its first page with the fence from that look. The save proves that no
@@ -48,8 +53,8 @@ import { batchLimits } from "../core/batch-id.ts";
 /** A record without open items ends this long after its last move. */
 export const batchRetentionMs = { unsaved: 7 * 86_400_000, saved: 3_600_000 } as const;
 
-/** A record is abandoned after `idleMs`. Such records may keep this share of a pod's limit. */
-const abandonedLimits = { idleMs: 3_600_000, share: 1 / 8 } as const;
+/** The shares of a pod's limit for all unsaved records, and for those that are abandoned. */
+const unsavedLimits = { share: 1 / 2, abandonedShare: 1 / 8, abandonedAfterMs: 3_600_000 } as const;
 
 /** A batch is reported after `idleMs`. A parent whose page is refused tries within `retryMs`. */
 export const stalledLimits = { idleMs: 600_000, retryMs: 120_000, reported: 10 } as const;
@@ -156,10 +161,10 @@ export class Batches {
   /** By the first character of an id, which is its level. */
   readonly #levels = new Map<string, LevelUsage>();
   readonly #pinned = new IdleList(batchRetentionMs.unsaved);
-  readonly #awaited = new IdleList(abandonedLimits.idleMs);
+  readonly #awaited = new IdleList(unsavedLimits.abandonedAfterMs);
   readonly #abandoned = new IdleList(batchRetentionMs.unsaved);
   readonly #saved = new IdleList(batchRetentionMs.saved);
-  #maxAbandonedBytes = Infinity;
+  #memories: readonly PodMemory[] = [];
   /** The highest sequence that any record has had, and the highest of a forgotten one. */
   #lastSequence = 0;
   #lastForgotten = 0;
@@ -175,11 +180,33 @@ export class Batches {
 
   get charge(): Charge {
     const { expendableBytes } = this;
-    return chargeOf(bytesOf(this.size, this.#textLength), 0, expendableBytes, expendableBytes);
+    const heapBytes = bytesOf(this.size, this.#textLength);
+    const charge = chargeOf(heapBytes, 0, expendableBytes, expendableBytes);
+    return { ...charge, batchWeight: this.#weight };
   }
 
   get expendableBytes(): number {
-    return this.#saved.sizeBytes + Math.max(0, this.#abandoned.sizeBytes - this.#maxAbandonedBytes);
+    const weight = this.#weight;
+    if (weight === 0) return this.#saved.sizeBytes;
+    let excessBytes = 0;
+    for (const { limit, others } of this.#memories) {
+      const part = weight / (weight + others.batchWeight);
+      const partBytes = part * Math.min(limit.heapBytes, limit.totalBytes);
+      excessBytes = Math.max(
+        excessBytes,
+        this.#unsavedBytes - unsavedLimits.share * partBytes,
+        this.#abandoned.sizeBytes - unsavedLimits.abandonedShare * partBytes,
+      );
+    }
+    return this.#saved.sizeBytes + Math.ceil(excessBytes);
+  }
+
+  get #unsavedBytes(): number {
+    return this.#awaited.sizeBytes + this.#abandoned.sizeBytes;
+  }
+
+  get #weight(): number {
+    return Math.ceil(Math.sqrt(this.#unsavedBytes));
   }
 
   get nextDeadlineMs(): number {
@@ -189,8 +216,7 @@ export class Batches {
 
   /** Names the pods that the queue must fit in. */
   setMemories(memories: readonly PodMemory[]): void {
-    const limits = memories.map(({ limit }) => Math.min(limit.heapBytes, limit.totalBytes));
-    this.#maxAbandonedBytes = Math.floor(abandonedLimits.share * Math.min(...limits));
+    this.#memories = memories;
   }
 
   look(id: string): BatchMessage {
@@ -313,7 +339,7 @@ export class Batches {
   /** Evicts a share of the expendable records, from 0 to 1. */
   evict(share: number): void {
     const maxBytes = (1 - share) * this.expendableBytes;
-    for (const list of [this.#saved, this.#abandoned]) {
+    for (const list of [this.#saved, this.#abandoned, this.#awaited]) {
       while (list.oldest && this.expendableBytes > maxBytes) this.#forget(list.oldest);
     }
   }

@@ -92,7 +92,8 @@ export class Replica {
     if (fill === undefined) return old;
     const payloadBytes = Math.max(payloadOf(fill.charge), payloadOf(old) + fill.ownBytes);
     const heapBytes = Math.max(old.heapBytes, fill.charge.heapBytes);
-    return chargeOf(heapBytes, payloadBytes, fill.charge.endedBytes, fill.charge.expendableBytes);
+    const { endedBytes, expendableBytes, batchWeight } = fill.charge;
+    return { ...chargeOf(heapBytes, payloadBytes, endedBytes, expendableBytes), batchWeight };
   }
 
   /** Whether this message would begin a second replica, or a first. */

@@ -81,8 +81,8 @@ function isValidConfirmed({ index, limit, others }: Confirmed): boolean {
 
 function isValidCharge(charge: Charge | undefined): boolean {
   if (charge === undefined) return true;
-  const { heapBytes, totalBytes, endedBytes, expendableBytes } = charge;
-  return [heapBytes, totalBytes, endedBytes, expendableBytes].every(isCounter);
+  const { heapBytes, totalBytes, endedBytes, expendableBytes, batchWeight } = charge;
+  return [heapBytes, totalBytes, endedBytes, expendableBytes, batchWeight].every(isCounter);
 }
 
 function isValidForward({ round, adds, watched, unwatched }: Forward): boolean {

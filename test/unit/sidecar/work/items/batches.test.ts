@@ -1,6 +1,11 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { chargeOf, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
+import {
+  addCharges,
+  chargeOf,
+  mayNeedEviction,
+  noCharge,
+} from "../../../../../sidecar/work/core/memory-charge.ts";
 import { addPage, callBatch } from "../../../../support/batch-pages.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { FailingOver, recordsOf, restoreAtOnce } from "../../../../support/queue-steps.ts";
@@ -271,6 +276,43 @@ describe("when memory is needed", () => {
     expect(isKnown(rig, 0)).toBe(true);
     rig.elapse(minuteMs);
     expect([isKnown(rig, 70), isKnown(rig, 80)]).toEqual([false, true]);
+  });
+
+  test.each([
+    [0, 1 / 2],
+    [hourMs, 1 / 8],
+  ])("thirty Demands' records that are idle for %i ms keep %f of the pod", (idleMs, share) => {
+    const rigs = Array.from({ length: 30 }, () => new DemandRig());
+    const sumOf = (some: DemandRig[]) =>
+      some.reduce((sum, { queue }) => addCharges(sum, queue.charge), noCharge);
+    for (const rig of rigs) {
+      endBatches(rig, 33, { unpins: true });
+      rig.elapse(idleMs);
+    }
+    for (const rig of [...rigs, ...rigs, ...rigs]) {
+      const others = sumOf(rigs.filter((it) => it !== rig));
+      squeeze(rig, mebibyte, addCharges(others, chargeOf(mebibyte, 0)));
+    }
+    expect(sumOf(rigs).totalBytes).toBeLessThanOrEqual(share * mebibyte);
+    expect(sumOf(rigs).totalBytes).toBeGreaterThan((share * mebibyte) / 2);
+  });
+
+  test("a flood of unsaved records evicts none of another Demand's backlog", () => {
+    const [flooded, other] = [new DemandRig(), new DemandRig()];
+    endBatches(flooded, 900, { unpins: true });
+    endBatches(other, 100, { unpins: true });
+    other.elapse(59 * minuteMs);
+    squeeze(other, mebibyte, flooded.queue.charge);
+    squeeze(flooded, mebibyte, other.queue.charge);
+    expect([isKnown(flooded, 0), isKnown(other, 0)]).toEqual([false, true]);
+  });
+
+  test("an idle Demand with unsaved records is woken only in a nearly full pod", () => {
+    const rig = new DemandRig();
+    endBatches(rig, 10, { unpins: true });
+    const isWoken = (bytes: number) =>
+      mayNeedEviction({ nodeId: "web-0", limit: chargeOf(bytes, 0), others: rig.queue.charge });
+    expect([isWoken(mebibyte), isWoken(12_000)]).toEqual([false, true]);
   });
 
   test("a record stays if its parent would not notice the loss", () => {
