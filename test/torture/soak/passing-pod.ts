@@ -69,7 +69,7 @@ async function attach({ port, caPem }: PodCluster, token: string, ip: string) {
     await delay(50);
   }
   sidecar.disconnect();
-  throw sidecar.error ?? new Error("the operator has not responded");
+  throw new Error("the operator has not attached the pod", { cause: sidecar.error });
 }
 
 function report(sidecar: TestSidecar, ip: string): void {
