@@ -16,7 +16,7 @@ import type { Json } from "../../support/manifests.ts";
 import { reservePort } from "../../support/ports.ts";
 import { type PodCluster, runPod } from "./passing-pod.ts";
 import { SampledBuild } from "./sampled-build.ts";
-import { judgeGrowth, loggedErrors } from "./verdict.ts";
+import { fittedSlope, judgeGrowth, loggedErrors } from "./verdict.ts";
 
 const namespace = "spillway-system";
 const releases = 50;
@@ -55,7 +55,7 @@ export async function soakOperator(pods: number, print: (line: string) => void):
   const terms: number = demand.status?.term?.number ?? 0;
   print(`${started} pods have come and gone, and the lasting queue has had ${terms} terms`);
   return [
-    ...judgeGrowth(build.samples, allowed, print),
+    ...judgeGrowth(build.samples, allowed, print, fittedSlope),
     ...(terms > 1 ? [] : ["the operator has never replaced a primary"]),
     ...loggedErrors(operator.log.split("\n")),
   ];

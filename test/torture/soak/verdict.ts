@@ -37,6 +37,7 @@ export function judgeGrowth(
   samples: readonly Sample[],
   allowed: Usage,
   print: (line: string) => void,
+  growthOf = medianStep,
 ): string[] {
   const wrong: string[] = [];
   for (const measure of ["heapKiB", "buffersKiB", "descriptors"] as const) {
@@ -60,7 +61,18 @@ function floorsOf(values: readonly number[]): number[] {
   return judgedTenths.map((it) => Math.min(...values.slice(startOf(it), startOf(it + 1))));
 }
 
-function growthOf(floors: readonly number[]): number {
+/**
+ * The growth by least squares, for a process without failovers. Unlike the median, it does not take
+ * a heap for leaking that rises slowly and falls back at once.
+ */
+export function fittedSlope(floors: readonly number[]): number {
+  const middle = (floors.length - 1) / 2;
+  const covariance = floors.reduce((sum, floor, index) => sum + (index - middle) * floor, 0);
+  const variance = floors.reduce((sum, _, index) => sum + (index - middle) ** 2, 0);
+  return Math.round(covariance / variance);
+}
+
+function medianStep(floors: readonly number[]): number {
   const steps = floors.slice(1).map((floor, index) => floor - (floors[index] ?? 0));
   const [, lower = 0, median = 0, upper = 0] = steps.toSorted((a, b) => a - b);
   // Floors that go up and down in turn have a positive median too, but then the mean is lower.

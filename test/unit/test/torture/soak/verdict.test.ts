@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import {
   type Entry,
+  fittedSlope,
   judgeActivities,
   judgeGrowth,
   loggedErrors,
@@ -41,6 +42,11 @@ test.each<[string, (round: number) => number]>([
 
 test("the soak accepts a connection that is open in every other tenth", () => {
   expect(judge("descriptors", (round) => Math.floor(round / 10) % 2)).toEqual([]);
+});
+
+test("the operator's soak measures a steady leak in full, and discounts a heap that falls back", () => {
+  expect(fittedSlope([500, 600, 700, 800, 900, 1_000])).toBe(100);
+  expect(fittedSlope([500, 600, 700, 800, 500, 600])).toBeLessThan(10);
 });
 
 test("the soak finds an acknowledged item that has not run", () => {
