@@ -105,13 +105,6 @@ export function addCharges(one: Charge, other: Charge, factor = 1): Charge {
   };
 }
 
-/** @returns the part of the pod's limit that a Demand with this charge would exceed, if any. */
-export function exceededPart(charge: Charge, memory: PodMemory): LimitedPart | undefined {
-  const { limit, others } = memory;
-  if (charge.heapBytes + others.heapBytes > limit.heapBytes) return "heapBytes";
-  return charge.totalBytes + others.totalBytes > limit.totalBytes ? "totalBytes" : undefined;
-}
-
 /**
  * Whether a Demand with this charge would exceed even the pod's reserve.
  * @param counted with `open`, ended items do not count, because their primaries will evict them.

@@ -5,7 +5,7 @@ import {
   addCharges,
   type Charge,
   chargeOf,
-  exceededPart,
+  type LimitedPart,
   exceedsReserve,
   exemptLimits,
   type Growth,
@@ -135,4 +135,11 @@ export function formatFullRefusals(state: DemandState, nowMs: number): string | 
     (state.memoryAdvice ??
       "Start more providers, or raise queue.maxItems and queue.maxBytes of the Demand")
   );
+}
+
+/** @returns the part of the pod's limit that a Demand with this charge would exceed, if any. */
+function exceededPart(charge: Charge, memory: PodMemory): LimitedPart | undefined {
+  const { limit, others } = memory;
+  if (charge.heapBytes + others.heapBytes > limit.heapBytes) return "heapBytes";
+  return charge.totalBytes + others.totalBytes > limit.totalBytes ? "totalBytes" : undefined;
 }
