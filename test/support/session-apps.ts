@@ -34,7 +34,7 @@ declare module "fastify" {
 /** A request's session, with an interface that is common to both frameworks. */
 export interface TestSession {
   readonly id: string;
-  /** What follows the question mark in the address. */
+  /** The query string of the request. */
   readonly query: string;
   /** The session as it is now: another object after `renew` and `reload`. */
   readonly data: SessionFields & {

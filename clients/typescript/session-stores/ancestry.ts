@@ -26,7 +26,7 @@ const ancestries = new WeakMap<object, Ancestry>();
 
 /** The tags that the earlier sessions of one request have had. */
 export class Ancestry {
-  /** What the request had read before it first called `reload`. */
+  /** The origin of the request's session before its first `reload`. */
   beforeReload: Origin | undefined;
   readonly #tags = new Map<string, InheritedTag>();
 
@@ -52,14 +52,14 @@ export class Ancestry {
     }
   }
 
-  /** Records that a session had these tags when it was read. Newer knowledge stays. */
+  /** Records the tags that a session had when it was read, unless they are recorded already. */
   addRead(tags: readonly string[], id: string, version: SessionVersion): void {
     const unknown = tags.filter((tag) => !this.#tags.has(tag));
     this.addStored(unknown, id, version);
   }
 
   /**
-   * What a write with these tags inherits.
+   * Returns the option `inherits` for a write with these tags.
    * @param renewedId The id, if the write renews it. It would otherwise forget its former tags.
    */
   inheritedBy(tags: readonly string[], renewedId: string | undefined): InheritedTag[] {

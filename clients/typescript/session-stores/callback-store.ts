@@ -49,7 +49,7 @@ export interface Generation {
   readonly predecessor: unknown;
 }
 
-/** What differs between the frameworks. */
+/** The differences between Express and Fastify. */
 interface Framework {
   /** The request to which a session belongs, if it has one. */
   readonly requestOf?: (session: object) => object | undefined;
@@ -235,7 +235,7 @@ export class CallbackStore<Data extends SessionData> {
     return this.#requestOf?.(session) ?? session;
   }
 
-  /** Adds the tags to the ancestry that the request has read, and lost by a save or a reload. */
+  /** Records the tags that the session had when it was read, and has lost since. */
   async #recordDroppedTags(origin: Origin, session: Data): Promise<void> {
     const ancestry = Ancestry.of(this.#ownerOf(session));
     const current = await this.#tagsIn(origin.value, session);

@@ -15,7 +15,7 @@ const originKey = "spillwayOrigin";
 /** The state of one request's session. */
 export class Origin {
   readonly id: string;
-  /** What this request has read. Undefined for a new session. */
+  /** The entry that this request has read. Undefined for a new session. */
   read: SessionEntry | undefined;
   /** The version that this request last read or wrote. Undefined for a new session. */
   version: SessionVersion | undefined;

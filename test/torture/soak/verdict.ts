@@ -56,7 +56,7 @@ export function judgeGrowth(
 }
 
 function floorsOf(values: readonly number[]): number[] {
-  if (values.length < 10) throw new Error(`a verdict needs 10 samples, but has ${values.length}`);
+  if (values.length < 10) throw new Error(`the check needs 10 samples, but has ${values.length}`);
   const startOf = (tenth: number) => Math.floor((tenth * values.length) / 10);
   return judgedTenths.map((it) => Math.min(...values.slice(startOf(it), startOf(it + 1))));
 }
