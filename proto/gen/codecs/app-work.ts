@@ -33,6 +33,7 @@ export function readContract(from: WireReader, end: number): pb.Contract {
 
 export function writeApplicationError(to: WireWriter, it: Init<pb.ApplicationError>): number {
   const end = to.size;
+  if (it.step !== undefined) to.string(50, it.step);
   if (it.stack !== undefined) to.string(42, it.stack);
   if (it.details !== undefined && it.details !== "") to.string(34, it.details);
   if (it.retryable !== undefined && it.retryable !== false) to.bool(24, it.retryable);
@@ -42,14 +43,15 @@ export function writeApplicationError(to: WireWriter, it: Init<pb.ApplicationErr
 }
 
 export function readApplicationError(from: WireReader, end: number): pb.ApplicationError {
-  from.count(5);
-  const it: pb.ApplicationError = { $typeName: "spillway.app.v1.ApplicationError", code: "", message: "", retryable: false, details: "", stack: undefined };
+  from.count(6);
+  const it: pb.ApplicationError = { $typeName: "spillway.app.v1.ApplicationError", code: "", message: "", retryable: false, details: "", stack: undefined, step: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.code = from.string(); break;
     case 18: it.message = from.string(); break;
     case 24: it.retryable = from.bool(); break;
     case 34: it.details = from.string(); break;
     case 42: it.stack = from.string(); break;
+    case 50: it.step = from.string(); break;
     default: from.skip(tag);
   }
   return it;
@@ -795,17 +797,19 @@ export function readFail(from: WireReader, end: number): pb.Fail {
 
 export function writeHeartbeat(to: WireWriter, it: Init<pb.Heartbeat>): number {
   const end = to.size;
+  if (it.step !== undefined) to.string(26, it.step);
   if (it.progress !== undefined) to.string(18, it.progress);
   if (it.delivery !== undefined && it.delivery !== 0n) to.uint64(8, it.delivery);
   return to.size - end;
 }
 
 export function readHeartbeat(from: WireReader, end: number): pb.Heartbeat {
-  from.count(2);
-  const it: pb.Heartbeat = { $typeName: "spillway.app.v1.Heartbeat", delivery: 0n, progress: undefined };
+  from.count(3);
+  const it: pb.Heartbeat = { $typeName: "spillway.app.v1.Heartbeat", delivery: 0n, progress: undefined, step: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.delivery = from.uint64(); break;
     case 18: it.progress = from.string(); break;
+    case 26: it.step = from.string(); break;
     default: from.skip(tag);
   }
   return it;
@@ -889,6 +893,8 @@ export function readWorkerOpened(from: WireReader, end: number): pb.WorkerOpened
 
 export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   const end = to.size;
+  if (it.createdEpochMs !== undefined) to.double(121, it.createdEpochMs);
+  if (it.run !== undefined) to.uint32(112, it.run);
   if (it.generation !== undefined && it.generation !== 0) to.uint32(104, it.generation);
   if (it.checkpoint !== undefined) to.bytes(98, it.checkpoint);
   if (it.batch !== undefined) to.string(90, it.batch);
@@ -906,8 +912,8 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
 }
 
 export function readItem(from: WireReader, end: number): pb.Item {
-  from.count(13);
-  const it: pb.Item = { $typeName: "spillway.app.v1.Item", delivery: 0n, ticket: "", attempt: 0, request: noBytes, deadlineMs: undefined, traceparent: undefined, holds: 0, scheduledEpochMs: undefined, isLastAttempt: false, kind: undefined, batch: undefined, checkpoint: undefined, generation: 0 };
+  from.count(15);
+  const it: pb.Item = { $typeName: "spillway.app.v1.Item", delivery: 0n, ticket: "", attempt: 0, request: noBytes, deadlineMs: undefined, traceparent: undefined, holds: 0, scheduledEpochMs: undefined, isLastAttempt: false, kind: undefined, batch: undefined, checkpoint: undefined, generation: 0, run: undefined, createdEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.delivery = from.uint64(); break;
     case 18: it.ticket = from.string(); break;
@@ -922,6 +928,8 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 90: it.batch = from.string(); break;
     case 98: it.checkpoint = from.bytes(); break;
     case 104: it.generation = from.uint32(); break;
+    case 112: it.run = from.uint32(); break;
+    case 121: it.createdEpochMs = from.double(); break;
     default: from.skip(tag);
   }
   return it;
@@ -929,17 +937,19 @@ export function readItem(from: WireReader, end: number): pb.Item {
 
 export function writeCancellation(to: WireWriter, it: Init<pb.Cancellation>): number {
   const end = to.size;
+  if (it.isWithdrawn !== undefined) to.bool(24, it.isWithdrawn);
   if (it.reason !== undefined && it.reason !== "") to.string(18, it.reason);
   if (it.delivery !== undefined && it.delivery !== 0n) to.uint64(8, it.delivery);
   return to.size - end;
 }
 
 export function readCancellation(from: WireReader, end: number): pb.Cancellation {
-  from.count(2);
-  const it: pb.Cancellation = { $typeName: "spillway.app.v1.Cancellation", delivery: 0n, reason: "" };
+  from.count(3);
+  const it: pb.Cancellation = { $typeName: "spillway.app.v1.Cancellation", delivery: 0n, reason: "", isWithdrawn: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.delivery = from.uint64(); break;
     case 18: it.reason = from.string(); break;
+    case 24: it.isWithdrawn = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

@@ -20,18 +20,20 @@ class Contract(_message.Message):
     def __init__(self, request: _Optional[str] = ..., response: _Optional[str] = ..., descriptor_set: _Optional[bytes] = ..., json: _Optional[str] = ...) -> None: ...
 
 class ApplicationError(_message.Message):
-    __slots__ = ("code", "message", "retryable", "details", "stack")
+    __slots__ = ("code", "message", "retryable", "details", "stack", "step")
     CODE_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     RETRYABLE_FIELD_NUMBER: _ClassVar[int]
     DETAILS_FIELD_NUMBER: _ClassVar[int]
     STACK_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
     code: str
     message: str
     retryable: bool
     details: str
     stack: str
-    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., retryable: bool = ..., details: _Optional[str] = ..., stack: _Optional[str] = ...) -> None: ...
+    step: str
+    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., retryable: bool = ..., details: _Optional[str] = ..., stack: _Optional[str] = ..., step: _Optional[str] = ...) -> None: ...
 
 class ProduceRequest(_message.Message):
     __slots__ = ("commands",)
@@ -462,12 +464,14 @@ class Fail(_message.Message):
     def __init__(self, error: _Optional[_Union[ApplicationError, _Mapping]] = ..., delay_ms: _Optional[int] = ..., hold_key_ms: _Optional[int] = ...) -> None: ...
 
 class Heartbeat(_message.Message):
-    __slots__ = ("delivery", "progress")
+    __slots__ = ("delivery", "progress", "step")
     DELIVERY_FIELD_NUMBER: _ClassVar[int]
     PROGRESS_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
     delivery: int
     progress: str
-    def __init__(self, delivery: _Optional[int] = ..., progress: _Optional[str] = ...) -> None: ...
+    step: str
+    def __init__(self, delivery: _Optional[int] = ..., progress: _Optional[str] = ..., step: _Optional[str] = ...) -> None: ...
 
 class Drain(_message.Message):
     __slots__ = ()
@@ -506,7 +510,7 @@ class WorkerOpened(_message.Message):
     def __init__(self, concurrency: _Optional[int] = ...) -> None: ...
 
 class Item(_message.Message):
-    __slots__ = ("delivery", "ticket", "attempt", "request", "deadline_ms", "traceparent", "holds", "scheduled_epoch_ms", "is_last_attempt", "kind", "batch", "checkpoint", "generation")
+    __slots__ = ("delivery", "ticket", "attempt", "request", "deadline_ms", "traceparent", "holds", "scheduled_epoch_ms", "is_last_attempt", "kind", "batch", "checkpoint", "generation", "run", "created_epoch_ms")
     DELIVERY_FIELD_NUMBER: _ClassVar[int]
     TICKET_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_FIELD_NUMBER: _ClassVar[int]
@@ -520,6 +524,8 @@ class Item(_message.Message):
     BATCH_FIELD_NUMBER: _ClassVar[int]
     CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
     GENERATION_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    CREATED_EPOCH_MS_FIELD_NUMBER: _ClassVar[int]
     delivery: int
     ticket: str
     attempt: int
@@ -533,15 +539,19 @@ class Item(_message.Message):
     batch: str
     checkpoint: bytes
     generation: int
-    def __init__(self, delivery: _Optional[int] = ..., ticket: _Optional[str] = ..., attempt: _Optional[int] = ..., request: _Optional[bytes] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., holds: _Optional[int] = ..., scheduled_epoch_ms: _Optional[int] = ..., is_last_attempt: bool = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., checkpoint: _Optional[bytes] = ..., generation: _Optional[int] = ...) -> None: ...
+    run: int
+    created_epoch_ms: float
+    def __init__(self, delivery: _Optional[int] = ..., ticket: _Optional[str] = ..., attempt: _Optional[int] = ..., request: _Optional[bytes] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., holds: _Optional[int] = ..., scheduled_epoch_ms: _Optional[int] = ..., is_last_attempt: bool = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., checkpoint: _Optional[bytes] = ..., generation: _Optional[int] = ..., run: _Optional[int] = ..., created_epoch_ms: _Optional[float] = ...) -> None: ...
 
 class Cancellation(_message.Message):
-    __slots__ = ("delivery", "reason")
+    __slots__ = ("delivery", "reason", "is_withdrawn")
     DELIVERY_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    IS_WITHDRAWN_FIELD_NUMBER: _ClassVar[int]
     delivery: int
     reason: str
-    def __init__(self, delivery: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
+    is_withdrawn: bool
+    def __init__(self, delivery: _Optional[int] = ..., reason: _Optional[str] = ..., is_withdrawn: bool = ...) -> None: ...
 
 class SettleRefused(_message.Message):
     __slots__ = ("ticket", "refusal")
