@@ -156,7 +156,9 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
       case "heartbeat": {
         const lease = this.#deliveries.get(Number(kind.value.delivery))?.lease;
         const progress = kind.value.progress?.slice(0, apiLimits.progressLength).toWellFormed();
-        if (lease !== undefined) void this.#work.settle(lease, { kind: "heartbeat", progress });
+        const isProgress = progress !== undefined || kind.value.step === undefined;
+        if (lease === undefined || !isProgress) return undefined;
+        void this.#work.settle(lease, { kind: "heartbeat", progress });
         return undefined;
       }
       case "drain":
