@@ -129,7 +129,7 @@ test("all workers in the docs return results, and each call responds as document
     // The item that failed here may come back.
     const attempt = expect.toBeOneOf([shown.attempt, shown.attempt + 1]);
     const ids = { ticket: expect.any(String), lease: expect.any(String) };
-    expect(items).toEqual([{ ...shown, ...ids, attempt }]);
+    expect(items).toEqual([{ ...shown, ...ids, attempt, createdAt: expect.any(String) }]);
     const message = /`(\{.*?\})`/.exec(body)?.[1] ?? "{}";
     const answer = await call("by-hand", `leases/${items[0].lease}/${verb}`, message);
     expect(answer, verb).toEqual({ ...JSON.parse(shownSettled), state });

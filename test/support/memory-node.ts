@@ -23,6 +23,7 @@ import type {
   Settlement,
   OutcomeEvent,
   Outcome,
+  LeaseListener,
   PulledItem,
   Unsubscribe,
   SettlementResult,
@@ -92,7 +93,7 @@ export class MemoryNode implements NodeService, WorkService {
   readonly #byKey = new Map<string, Item>();
   readonly #events: OutcomeEvent[] = [];
   readonly #listeners = new Set<(event: OutcomeEvent) => void>();
-  readonly #leaseListeners = new Map<string, Set<(reason: string) => void>>();
+  readonly #leaseListeners = new Map<string, Set<LeaseListener>>();
   readonly #occupied = new Set<string>();
   #descriptorSet: Uint8Array;
   #contract: ResolvedContract | undefined;
@@ -419,7 +420,7 @@ export class MemoryNode implements NodeService, WorkService {
     this.refusedResults.push(reason);
   }
 
-  onLeaseEnded(lease: string, listener: (reason: string) => void): Unsubscribe {
+  onLeaseEnded(lease: string, listener: LeaseListener): Unsubscribe {
     const listeners = this.#leaseListeners.get(lease) ?? new Set();
     this.#leaseListeners.set(lease, listeners.add(listener));
     return () => {
@@ -435,7 +436,7 @@ export class MemoryNode implements NodeService, WorkService {
 
   /** Ends a lease as a cancel or a lost demand does. */
   endLease(lease: string, reason: string): void {
-    for (const listener of [...(this.#leaseListeners.get(lease) ?? [])]) listener(reason);
+    for (const listener of [...(this.#leaseListeners.get(lease) ?? [])]) listener(reason, true);
   }
 
   peers(): readonly PeerView[] {

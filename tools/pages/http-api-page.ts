@@ -289,9 +289,9 @@ function pushSection(): string {
   return `## Push
 
 If a Capability has \`deliver\`, the sidecar sends each item as \`POST http://127.0.0.1:PORT/PATH\`. The body is the request message as
-JSON. The headers are \`Spillway-Ticket\`, \`Spillway-Lease\`, \`Spillway-Attempt\` and, if they apply, \`Spillway-Is-Last-Attempt: true\`,
-\`Spillway-Holds\`, \`Spillway-Scheduled-At\`, \`Spillway-Kind\`, \`Spillway-Batch\`, \`Spillway-Generation\`, \`Spillway-Checkpoint-Bytes\`
-and \`traceparent\`. Your response decides what happens to the item:
+JSON. The headers are \`Spillway-Ticket\`, \`Spillway-Lease\`, \`Spillway-Attempt\`, \`Spillway-Created-At\` and, if they apply,
+\`Spillway-Is-Last-Attempt: true\`, \`Spillway-Holds\`, \`Spillway-Scheduled-At\`, \`Spillway-Kind\`, \`Spillway-Batch\`, \`Spillway-Generation\`,
+\`Spillway-Checkpoint-Bytes\` and \`traceparent\`. Your response decides what happens to the item:
 
 ${["| your response | meaning |", "|---|---|", ...rows].join("\n")}
 

@@ -247,6 +247,7 @@ export function readCalled(from: WireReader, end: number): pb.Called {
 
 export function writeItemStatus(to: WireWriter, it: Init<pb.ItemStatus>): number {
   const end = to.size;
+  for (let at = it.batches?.length ?? 0; at-- > 0; ) to.uint32(106, writeItemBatch(to, it.batches![at]!));
   if (it.fairnessKey !== undefined) to.string(98, it.fairnessKey);
   if (it.failure !== undefined) to.uint32(90, app_refusal.writeRefusal(to, it.failure));
   if (it.request !== undefined) to.bytes(82, it.request);
@@ -263,8 +264,8 @@ export function writeItemStatus(to: WireWriter, it: Init<pb.ItemStatus>): number
 }
 
 export function readItemStatus(from: WireReader, end: number): pb.ItemStatus {
-  from.count(12);
-  const it: pb.ItemStatus = { $typeName: "spillway.app.v1.ItemStatus", state: "", attempts: 0, failedAttempts: 0, progress: undefined, outcome: undefined, ticket: "", kind: undefined, batch: undefined, createdEpochMs: 0, request: undefined, failure: undefined, fairnessKey: undefined };
+  from.count(13);
+  const it: pb.ItemStatus = { $typeName: "spillway.app.v1.ItemStatus", state: "", attempts: 0, failedAttempts: 0, progress: undefined, outcome: undefined, ticket: "", kind: undefined, batch: undefined, createdEpochMs: 0, request: undefined, failure: undefined, fairnessKey: undefined, batches: [] };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.state = from.string(); break;
     case 16: it.attempts = from.uint32(); break;
@@ -278,6 +279,27 @@ export function readItemStatus(from: WireReader, end: number): pb.ItemStatus {
     case 82: it.request = from.bytes(); break;
     case 90: it.failure = app_refusal.readRefusal(from, from.end()); break;
     case 98: it.fairnessKey = from.string(); break;
+    case 106: it.batches.push(readItemBatch(from, from.end())); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeItemBatch(to: WireWriter, it: Init<pb.ItemBatch>): number {
+  const end = to.size;
+  if (it.id !== undefined && it.id !== "") to.string(26, it.id);
+  if (it.demand !== undefined && it.demand !== "") to.string(18, it.demand);
+  if (it.name !== undefined && it.name !== "") to.string(10, it.name);
+  return to.size - end;
+}
+
+export function readItemBatch(from: WireReader, end: number): pb.ItemBatch {
+  from.count(3);
+  const it: pb.ItemBatch = { $typeName: "spillway.app.v1.ItemBatch", name: "", demand: "", id: "" };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.name = from.string(); break;
+    case 18: it.demand = from.string(); break;
+    case 26: it.id = from.string(); break;
     default: from.skip(tag);
   }
   return it;

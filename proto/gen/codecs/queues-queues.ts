@@ -171,6 +171,7 @@ export function readItemCall(from: WireReader, end: number): pb.ItemCall {
 
 export function writeItemInfo(to: WireWriter, it: Init<pb.ItemInfo>): number {
   const end = to.size;
+  if (it.createdEpochMs !== undefined) to.double(241, it.createdEpochMs);
   if (it.fairnessKey !== undefined) to.string(138, it.fairnessKey);
   if (it.failure !== undefined) to.uint32(130, writeSystemError(to, it.failure));
   if (it.request !== undefined) to.bytes(122, it.request);
@@ -192,8 +193,8 @@ export function writeItemInfo(to: WireWriter, it: Init<pb.ItemInfo>): number {
 }
 
 export function readItemInfo(from: WireReader, end: number): pb.ItemInfo {
-  from.count(17);
-  const it: pb.ItemInfo = { $typeName: "spillway.queues.v1.ItemInfo", ticket: "", state: "", outcome: undefined, provider: undefined, submitter: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined, fairnessKey: undefined };
+  from.count(18);
+  const it: pb.ItemInfo = { $typeName: "spillway.queues.v1.ItemInfo", ticket: "", state: "", outcome: undefined, provider: undefined, submitter: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined, fairnessKey: undefined, createdEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
@@ -212,6 +213,7 @@ export function readItemInfo(from: WireReader, end: number): pb.ItemInfo {
     case 122: it.request = from.bytes(); break;
     case 130: it.failure = readSystemError(from, from.end()); break;
     case 138: it.fairnessKey = from.string(); break;
+    case 241: it.createdEpochMs = from.double(); break;
     default: from.skip(tag);
   }
   return it;
@@ -219,6 +221,7 @@ export function readItemInfo(from: WireReader, end: number): pb.ItemInfo {
 
 export function writeItemDetails(to: WireWriter, it: Init<pb.ItemDetails>): number {
   const end = to.size;
+  for (let at = it.batches?.length ?? 0; at-- > 0; ) to.uint32(82, app_work.writeItemBatch(to, it.batches![at]!));
   if (it.durationMs !== undefined && it.durationMs !== 0) to.double(41, it.durationMs);
   if (it.startedMsAgo !== undefined && it.startedMsAgo !== 0) to.double(33, it.startedMsAgo);
   if (it.worker !== undefined && it.worker !== "") to.string(26, it.worker);
@@ -227,13 +230,14 @@ export function writeItemDetails(to: WireWriter, it: Init<pb.ItemDetails>): numb
 }
 
 export function readItemDetails(from: WireReader, end: number): pb.ItemDetails {
-  from.count(4);
-  const it: pb.ItemDetails = { $typeName: "spillway.queues.v1.ItemDetails", errors: [], worker: "", startedMsAgo: 0, durationMs: 0 };
+  from.count(5);
+  const it: pb.ItemDetails = { $typeName: "spillway.queues.v1.ItemDetails", errors: [], worker: "", startedMsAgo: 0, durationMs: 0, batches: [] };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 18: it.errors.push(readAttemptError(from, from.end())); break;
     case 26: it.worker = from.string(); break;
     case 33: it.startedMsAgo = from.double(); break;
     case 41: it.durationMs = from.double(); break;
+    case 82: it.batches.push(app_work.readItemBatch(from, from.end())); break;
     default: from.skip(tag);
   }
   return it;
@@ -241,6 +245,7 @@ export function readItemDetails(from: WireReader, end: number): pb.ItemDetails {
 
 export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   const end = to.size;
+  if (it.createdEpochMs !== undefined) to.double(561, it.createdEpochMs);
   if (it.batchState !== undefined) to.uint32(522, app_work.writeBatch(to, it.batchState));
   if (it.checkpoint !== undefined) to.uint32(514, writeCheckpoint(to, it.checkpoint));
   if (it.maxAttempts !== undefined) to.uint32(504, it.maxAttempts);
@@ -293,8 +298,8 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
 }
 
 export function readItem(from: WireReader, end: number): pb.Item {
-  from.count(48);
-  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, submitter: undefined, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, kind: undefined, batch: undefined, maxAttempts: undefined, checkpoint: undefined, batchState: undefined };
+  from.count(49);
+  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, submitter: undefined, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, kind: undefined, batch: undefined, maxAttempts: undefined, checkpoint: undefined, batchState: undefined, createdEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
@@ -344,6 +349,7 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 504: it.maxAttempts = from.uint32(); break;
     case 514: it.checkpoint = readCheckpoint(from, from.end()); break;
     case 522: it.batchState = app_work.readBatch(from, from.end()); break;
+    case 561: it.createdEpochMs = from.double(); break;
     default: from.skip(tag);
   }
   return it;

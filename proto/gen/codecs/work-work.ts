@@ -482,6 +482,8 @@ export function readDeliver(from: WireReader, end: number): pb.Deliver {
 
 export function writeDelivery(to: WireWriter, it: Init<pb.Delivery>): number {
   const end = to.size;
+  if (it.createdEpochMs !== undefined) to.double(129, it.createdEpochMs);
+  if (it.run !== undefined) to.uint32(120, it.run);
   if (it.generation !== undefined) to.uint32(112, it.generation);
   if (it.checkpoint !== undefined) to.bytes(106, it.checkpoint);
   if (it.batch !== undefined) to.string(98, it.batch);
@@ -500,8 +502,8 @@ export function writeDelivery(to: WireWriter, it: Init<pb.Delivery>): number {
 }
 
 export function readDelivery(from: WireReader, end: number): pb.Delivery {
-  from.count(14);
-  const it: pb.Delivery = { $typeName: "spillway.work.v1.Delivery", lease: undefined, ticket: "", request: noBytes, attempt: 0, deadlineMs: undefined, traceparent: "", contractTag: 0, holds: undefined, scheduledEpochMs: undefined, isLastAttempt: undefined, kind: undefined, batch: undefined, checkpoint: undefined, generation: undefined };
+  from.count(16);
+  const it: pb.Delivery = { $typeName: "spillway.work.v1.Delivery", lease: undefined, ticket: "", request: noBytes, attempt: 0, deadlineMs: undefined, traceparent: "", contractTag: 0, holds: undefined, scheduledEpochMs: undefined, isLastAttempt: undefined, kind: undefined, batch: undefined, checkpoint: undefined, generation: undefined, run: undefined, createdEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.lease = readLease(from, from.end()); break;
     case 18: it.ticket = from.string(); break;
@@ -517,6 +519,8 @@ export function readDelivery(from: WireReader, end: number): pb.Delivery {
     case 98: it.batch = from.string(); break;
     case 106: it.checkpoint = from.bytes(); break;
     case 112: it.generation = from.uint32(); break;
+    case 120: it.run = from.uint32(); break;
+    case 129: it.createdEpochMs = from.double(); break;
     default: from.skip(tag);
   }
   return it;

@@ -118,6 +118,8 @@ export interface ItemInfo {
   readonly failed: number;
   readonly priority: number;
   readonly createdAtMs: number;
+  /** See `Item.createdEpochMs`. */
+  readonly createdEpochMs?: number | undefined;
   /** When a delayed item becomes ready. Only its own queue knows that. */
   readonly delayedUntilMs?: number | undefined;
   /** The node that holds the item, or held it last. */
@@ -274,6 +276,11 @@ export class Item implements ItemInit {
   readonly ticket: string;
   readonly priority: number;
   readonly createdAtMs: number;
+  /**
+   * The date of `createdAtMs`, which moves a little whenever its record travels. The first grant
+   * fixes the date, because a function that runs again must see the same one.
+   */
+  createdEpochMs: number | undefined;
   /** The deadline of the current run. Each run gets the full `lifetimeMs`. */
   deadlineAtMs: number;
   readonly orderingKey: string | undefined;
@@ -399,6 +406,7 @@ export class EndedItem {
   readonly failed: number;
   readonly priority: number;
   readonly createdAtMs: number;
+  readonly createdEpochMs: number | undefined;
   readonly idempotencyKey: string | undefined;
   readonly orderingKey: string | undefined;
   readonly kind: string | undefined;
@@ -446,6 +454,7 @@ export class EndedItem {
     this.failed = item.failed;
     this.priority = item.priority;
     this.createdAtMs = item.createdAtMs;
+    this.createdEpochMs = item.createdEpochMs;
     this.idempotencyKey = item.idempotencyKey;
     this.orderingKey = item.orderingKey;
     this.kind = item.kind;

@@ -28,7 +28,7 @@ export interface Calendar {
 }
 
 export interface DemandComponents {
-  /** If absent, no schedule runs. */
+  /** If absent, no schedule runs, and deliveries have no dates. */
   readonly calendar?: Calendar;
   readonly self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };
   /** Shared by all demands of the node. */

@@ -4,6 +4,7 @@ import type {
   CapabilityView,
   Settlement,
   ProviderService,
+  LeaseListener,
   PulledItem,
   Unsubscribe,
   SettlementResult,
@@ -103,7 +104,7 @@ export class Capabilities implements ProviderService {
     this.#holderOf(lease)?.notify({ type: "resultRefused", lease, reason });
   }
 
-  onLeaseEnded(lease: string, listener: (reason: string) => void): Unsubscribe {
+  onLeaseEnded(lease: string, listener: LeaseListener): Unsubscribe {
     return this.#holderOf(lease)?.onLeaseEnded(lease, listener) ?? (() => undefined);
   }
 

@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import type { Refusal, Result } from "../../refusals/refusal.ts";
 import type {
   Settlement,
+  LeaseListener,
   PulledItem,
   Unsubscribe,
   SettlementResult,
@@ -52,6 +53,8 @@ export type PoolInput = Extract<
  */
 const maxEndedLeases = 1_000;
 
+type LeaseEnded = Extract<CapabilityEffect, { readonly type: "leaseEnded" }>;
+
 /** See ProviderService.openPresence. */
 interface PresenceListeners {
   readonly onEnd: (() => void) | undefined;
@@ -79,11 +82,11 @@ export class CapabilityHost implements ChannelHandler {
   readonly #calls = new PendingCalls<CapabilityReply>();
   readonly #byPoolId = new Map<number, ChannelIds>();
   readonly #byTransportId = new Map<ChannelId, ChannelIds>();
-  readonly #leaseListeners = new Map<string, Set<(reason: string) => void>>();
+  readonly #leaseListeners = new Map<string, Set<LeaseListener>>();
   /**
    * Why recent leases ended, for listeners that subscribe too late. The oldest entry is evicted.
    */
-  readonly #endedLeases = new Map<string, string>();
+  readonly #endedLeases = new Map<string, LeaseEnded>();
   readonly #drained = Promise.withResolvers<void>();
   #prepared: PreparedCapability;
 
@@ -163,10 +166,10 @@ export class CapabilityHost implements ChannelHandler {
   }
 
   /** See ProviderService.onLeaseEnded. */
-  onLeaseEnded(lease: string, listener: (reason: string) => void): Unsubscribe {
-    const reason = this.#endedLeases.get(lease);
-    if (reason !== undefined) {
-      listener(reason);
+  onLeaseEnded(lease: string, listener: LeaseListener): Unsubscribe {
+    const end = this.#endedLeases.get(lease);
+    if (end !== undefined) {
+      listener(end.detail, end.reason === "CANCELLED");
       return () => undefined;
     }
     const listeners = this.#leaseListeners.get(lease) ?? new Set();
@@ -261,7 +264,7 @@ export class CapabilityHost implements ChannelHandler {
         this.#reply(effect.call, effect.reply);
         break;
       case "leaseEnded":
-        this.#leaseEnded(effect.lease, effect.detail);
+        this.#leaseEnded(effect.lease, effect);
         break;
       case "incompatible": {
         const { nodeId: peer, demand, reason } = effect;
@@ -351,14 +354,14 @@ export class CapabilityHost implements ChannelHandler {
     }
   }
 
-  #leaseEnded(lease: string, reason: string): void {
-    this.#endedLeases.set(lease, reason);
+  #leaseEnded(lease: string, end: LeaseEnded): void {
+    this.#endedLeases.set(lease, end);
     const [oldest] = this.#endedLeases.keys();
     if (this.#endedLeases.size > maxEndedLeases && oldest !== undefined)
       this.#endedLeases.delete(oldest);
     const listeners = [...(this.#leaseListeners.get(lease) ?? [])];
     this.#leaseListeners.delete(lease);
-    for (const listener of listeners) listener(reason);
+    for (const listener of listeners) listener(end.detail, end.reason === "CANCELLED");
   }
 }
 

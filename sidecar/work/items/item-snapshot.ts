@@ -20,6 +20,7 @@ export function itemInfoOf(item: KnownItem, tickets: Tickets): ItemInfo {
     failed: item.failed,
     priority: item.priority,
     createdAtMs: item.createdAtMs,
+    createdEpochMs: item.createdEpochMs,
     delayedUntilMs: item.state === "delayed" ? item.delayedUntilMs : undefined,
     provider: provider?.nodeId,
     progress: pending && item.state === "leased" ? item.lease?.progress : undefined,

@@ -58,6 +58,10 @@ export interface PulledItem {
   readonly checkpoint?: Uint8Array;
   /** How often a redrive has started the item again. Absent if none has. */
   readonly generation?: number;
+  /** Each redrive begins a new run. Absent in the first. */
+  readonly run?: number;
+  /** When it was added. Absent if its queue is of an earlier release. */
+  readonly createdEpochMs?: number;
 }
 
 /**

@@ -156,13 +156,14 @@ function park(
   if (rejectIfInvalid(state, channel, delivery)) return true;
   // This value and the labels become HTTP headers. An invalid one would block the delivery.
   const traceparent = validTraceparent(delivery.traceparent);
-  const { holds, kind, batch, checkpoint, generation, scheduledEpochMs = NaN } = delivery;
-  const isDate = scheduledEpochMs >= 0 && scheduledEpochMs <= maxEpochMs;
+  const { holds, kind, batch, checkpoint, generation, run } = delivery;
+  const { createdEpochMs = NaN, scheduledEpochMs = NaN } = delivery;
   const item: PulledItem = {
     ticket: delivery.ticket,
     lease: token,
     attempt: delivery.attempt,
     request: delivery.request,
+    createdEpochMs: isDate(createdEpochMs) ? createdEpochMs : undefined,
     ...(delivery.isLastAttempt === true && { isLastAttempt: true }),
     ...(delivery.deadlineMs !== undefined && { deadlineMs: delivery.deadlineMs }),
     ...(traceparent !== undefined && { traceparent }),
@@ -171,7 +172,8 @@ function park(
     ...(batch !== undefined && parseBatchId(batch) !== undefined && { batch }),
     ...(checkpoint !== undefined && { checkpoint }),
     ...(generation !== undefined && { generation }),
-    ...(isDate && { scheduledEpochMs: Math.round(scheduledEpochMs) }),
+    ...(run !== undefined && { run }),
+    ...(isDate(scheduledEpochMs) && { scheduledEpochMs: Math.round(scheduledEpochMs) }),
   };
   const { term, leaseDurationMs } = channel.target;
   const lease: HeldLease = {
@@ -196,6 +198,10 @@ function park(
   // The grant has waited for a backup, and might end before its first renewal.
   if (lease.untilMs <= nowMs + leaseDurationMs / 3) releaseParked(state, lease, "it came too late");
   return true;
+}
+
+function isDate(epochMs: number): boolean {
+  return epochMs >= 0 && epochMs <= maxEpochMs;
 }
 
 /**

@@ -70,6 +70,8 @@ function grant(state: DemandState, { item, channel, nowMs }: Grant): Delivery {
   const provider = channel.provider;
   if (provider === undefined) throw new Error("a channel with credit must have a provider");
   state.store.recordWait(item, nowMs);
+  const { calendar } = state.components;
+  item.createdEpochMs ??= calendar && Math.round(calendar.nowEpochMs() - nowMs + item.createdAtMs);
   item.delivery = wrapNumber(item.delivery + 1);
   const wire = leaseOf(item.sequence, item.delivery);
   state.store.lease(item, {
@@ -96,12 +98,14 @@ function grant(state: DemandState, { item, channel, nowMs }: Grant): Delivery {
     attempt: allFailures(item) + item.interrupted + 1,
     traceparent: item.traceparent,
     contractTag: item.contractTag,
+    createdEpochMs: item.createdEpochMs,
   };
   if (item.deadlineAtMs !== Infinity) {
     const remainingMs = Math.max(1, Math.ceil(item.deadlineAtMs - nowMs));
     delivery.deadlineMs = Math.min(remainingMs, maxDeliveredDeadlineMs);
   }
   if (attemptsLeft(item, state.options.retry) <= 1) delivery.isLastAttempt = true;
+  if (item.run > 1) delivery.run = item.run;
   if (item.holds > 0) delivery.holds = item.holds;
   if (item.scheduledEpochMs !== undefined) delivery.scheduledEpochMs = item.scheduledEpochMs;
   if (item.kind !== undefined) delivery.kind = item.kind;

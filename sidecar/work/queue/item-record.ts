@@ -47,6 +47,7 @@ export function toRecord(
     failed: item.failed,
     digest: item.digest,
     createdMsAgo: nowMs - item.createdAtMs,
+    createdEpochMs: item.createdEpochMs,
     submitter: item.submitter,
     idempotencyKey: item.idempotencyKey,
     outcome: item.outcome && outcomeToRecord(item.outcome),
@@ -152,6 +153,7 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
     },
     record.request,
   );
+  item.createdEpochMs = record.createdEpochMs;
   item.run = clampCount(record.run);
   item.position = Math.min(record.position, maxRestored.position);
   item.acquired = clampCount(record.acquired);
@@ -268,6 +270,7 @@ export function itemMessageOf(
     acquired: item?.acquired ?? 0,
     failed: item?.failed ?? 0,
     createdMsAgo: nowMs - (item?.createdAtMs ?? nowMs),
+    createdEpochMs: item?.createdEpochMs,
     progress: item?.progress && {
       $typeName: "spillway.queues.v1.Progress",
       text: item.progress.text,
@@ -275,6 +278,7 @@ export function itemMessageOf(
     },
     details: item?.lastAttempts && {
       $typeName: "spillway.queues.v1.ItemDetails",
+      batches: [],
       ...attemptsToRecord(item.lastAttempts, nowMs),
     },
   };
@@ -303,6 +307,7 @@ export function itemOfMessage(
     failed: message.failed,
     priority: message.priority,
     createdAtMs: nowMs - message.createdMsAgo,
+    createdEpochMs: message.createdEpochMs,
     provider: message.provider,
     progress: progress && { text: progress.text, reportedAtMs: nowMs - progress.reportedMsAgo },
     submitter: message.submitter,

@@ -6,9 +6,7 @@ import type { PulledItem } from "./work-service.ts";
 export function deliveryFields(item: PulledItem) {
   const { ticket, lease, attempt, isLastAttempt, holds, deadlineMs, traceparent } = item;
   const { kind, batch, generation } = item;
-  const atMs = item.scheduledEpochMs;
   const deadline = deadlineMs === undefined ? undefined : formatDurationMs(deadlineMs);
-  const scheduledAt = atMs === undefined ? undefined : new Date(atMs).toISOString();
   return {
     ticket,
     lease,
@@ -16,7 +14,8 @@ export function deliveryFields(item: PulledItem) {
     isLastAttempt,
     holds,
     deadline,
-    scheduledAt,
+    createdAt: dateOf(item.createdEpochMs),
+    scheduledAt: dateOf(item.scheduledEpochMs),
     traceparent,
     kind,
     batch,
@@ -29,8 +28,8 @@ export function deliveryFields(item: PulledItem) {
  * large for a header, so the worker gets its size, and reads it by its lease.
  */
 export function deliveryHeaders(item: PulledItem): Record<string, string> {
-  const { ticket, lease, attempt, isLastAttempt, holds, deadline, scheduledAt, traceparent } =
-    deliveryFields(item);
+  const { deadline, createdAt, scheduledAt } = deliveryFields(item);
+  const { ticket, lease, attempt, isLastAttempt, holds, traceparent } = item;
   const { kind, batch, generation, checkpoint } = item;
   return {
     "spillway-ticket": ticket,
@@ -39,6 +38,7 @@ export function deliveryHeaders(item: PulledItem): Record<string, string> {
     ...(isLastAttempt && { "spillway-is-last-attempt": "true" }),
     ...(holds !== undefined && { "spillway-holds": String(holds) }),
     ...(deadline !== undefined && { "spillway-deadline": deadline }),
+    ...(createdAt !== undefined && { "spillway-created-at": createdAt }),
     ...(scheduledAt !== undefined && { "spillway-scheduled-at": scheduledAt }),
     ...(traceparent !== undefined && { traceparent }),
     ...(kind !== undefined && { "spillway-kind": kind }),
@@ -46,4 +46,8 @@ export function deliveryHeaders(item: PulledItem): Record<string, string> {
     ...(generation !== undefined && { "spillway-generation": String(generation) }),
     ...(checkpoint !== undefined && { "spillway-checkpoint-bytes": String(checkpoint.length) }),
   };
+}
+
+function dateOf(epochMs: number | undefined): string | undefined {
+  return epochMs === undefined ? undefined : new Date(epochMs).toISOString();
 }

@@ -283,8 +283,11 @@ export interface ProviderService {
    */
   reportRefusedResult(lease: string, reason: string): void;
   /** Calls `listener` when the producer cancels the item or the lease is lost. */
-  onLeaseEnded(lease: string, listener: (reason: string) => void): Unsubscribe;
+  onLeaseEnded(lease: string, listener: LeaseListener): Unsubscribe;
 }
+
+/** @param isWithdrawn the item was cancelled or has expired. Otherwise it may run again. */
+export type LeaseListener = (reason: string, isWithdrawn: boolean) => void;
 
 /** The Demands and Capabilities of this node, and their items. */
 export interface WorkService extends ProducerService, ProviderService {

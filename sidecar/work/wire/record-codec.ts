@@ -87,6 +87,7 @@ function isValidItem(item: Item): boolean {
     item.errors.every(hasValidTimes) &&
     counts.every((it) => it < maxCount) &&
     (item.holds ?? 0) < maxCount &&
+    isTime(item.createdEpochMs ?? 0) &&
     isTime(item.scheduleEpochMs ?? 0) &&
     isTime(item.rewoundFromEpochMs ?? 0) &&
     (item.debounce === undefined || isValidDebounce(item.debounce)) &&
@@ -110,6 +111,7 @@ export function isValidInfo(item: ItemInfo): boolean {
   return (
     isTicket(item.ticket) &&
     isTime(item.createdMsAgo) &&
+    isTime(item.createdEpochMs ?? 0) &&
     isCounter(item.sequence ?? 0) &&
     isTime(progress?.reportedMsAgo ?? 0) &&
     countErrorChars({ errors, outcome }) <= maxErrorChars &&

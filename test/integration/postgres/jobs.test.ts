@@ -242,6 +242,10 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     expect(again).toMatchObject({ checkpoint, generation: 0 });
     const restarted = await redrive(again, true);
     expect([restarted.checkpoint, restarted.generation]).toEqual([undefined, 1]);
+    const deliveries = [first, woken, again, restarted];
+    expect(deliveries.map(({ run }) => run)).toEqual([undefined, undefined, 2, 3]);
+    const { createdEpochMs } = await call("lookup", ticket);
+    expect(deliveries).toMatchObject(Array(4).fill({ createdEpochMs }));
   });
 
   test("a pause outlives a failover", async () => {

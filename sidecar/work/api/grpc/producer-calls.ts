@@ -125,7 +125,8 @@ export class ProducerCalls {
       failedAttempts: item.failed,
       progress: progress?.text,
       outcome: outcome && outcomeOf(0n, ticket, { ok: true, value: item }),
-      createdEpochMs: Math.round(nowEpochMs - (nowMs - item.createdAtMs)),
+      batches: [],
+      createdEpochMs: item.createdEpochMs ?? Math.round(nowEpochMs - (nowMs - item.createdAtMs)),
       failure: failure && { $typeName: "spillway.app.v1.Refusal", ...failure, retryAfterMs: 0 },
     };
   }

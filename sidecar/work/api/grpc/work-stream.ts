@@ -255,6 +255,8 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
         batch: item.batch,
         checkpoint: item.checkpoint,
         generation: item.generation ?? 0,
+        run: item.run,
+        createdEpochMs: item.createdEpochMs,
         isLastAttempt: item.isLastAttempt ?? false,
         scheduledEpochMs: scheduledEpochMs === undefined ? undefined : BigInt(scheduledEpochMs),
       } as const;
@@ -263,9 +265,9 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
         { $typeName: "spillway.app.v1.WorkEvent", kind },
         request.length + (item.checkpoint?.length ?? 0),
       );
-      delivery.unsubscribe = this.#work.onLeaseEnded(lease, (reason) => {
+      delivery.unsubscribe = this.#work.onLeaseEnded(lease, (reason, isWithdrawn) => {
         delivery.isCancelled = true;
-        this.#send({ case: "cancellation", value: { delivery: id, reason } });
+        this.#send({ case: "cancellation", value: { delivery: id, reason, isWithdrawn } });
       });
     }
   }

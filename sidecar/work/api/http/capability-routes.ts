@@ -166,7 +166,8 @@ const pullSchema = {
     "message. The headers are `Spillway-Ticket`, `Spillway-Lease`, `Spillway-Attempt`, " +
     "`Spillway-Is-Last-Attempt`, `Spillway-Holds`, `Spillway-Deadline`, `Spillway-Scheduled-At`, " +
     "`Spillway-Kind`, `Spillway-Batch`, `Spillway-Generation`, `Spillway-Checkpoint-Bytes`, " +
-    "`Spillway-Contract` and `traceparent`. Status 204 means that there was no item.",
+    "`Spillway-Created-At`, `Spillway-Contract` and `traceparent`. Status 204 means that there " +
+    "was no item.",
   params: capabilityParams,
   headers: {
     type: "object",
@@ -202,6 +203,7 @@ const pullSchema = {
               request: { description: "The request message." },
               deadline: { ...text, description: "Time until the deadline." },
               holds: { ...number, description: "How often it was failed with `holdKey`, if ever." },
+              createdAt: { ...text, description: "When it was added. It never changes." },
               scheduledAt: { ...text, description: "The time of its schedule, or its `runAt`." },
               traceparent: text,
               kind: text,

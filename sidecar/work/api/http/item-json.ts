@@ -119,7 +119,10 @@ function itemJson(item: ItemInfo, contracts: Contracts, clocks: ClockReadings): 
     fairnessKey,
     attempts: { acquired, failed },
     priority,
-    createdAt: dateOf(item.createdAtMs, clocks),
+    createdAt:
+      item.createdEpochMs === undefined
+        ? dateOf(item.createdAtMs, clocks)
+        : new Date(item.createdEpochMs).toISOString(),
     provider,
     progress: progress && {
       text: progress.text,

@@ -31,7 +31,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/app/v1/work.proto.
  */
 export const file_spillway_app_v1_work: GenFile = /*@__PURE__*/
-  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSKPAQoQQXBwbGljYXRpb25FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJcmV0cnlhYmxlGAMgASgIEg8KB2RldGFpbHMYBCABKAkSEgoFc3RhY2sYBSABKAlIAIgBARIRCgRzdGVwGAYgASgJSAGIAQFCCAoGX3N0YWNrQgcKBV9zdGVwIkMKDlByb2R1Y2VSZXF1ZXN0EjEKCGNvbW1hbmRzGAEgAygLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VDb21tYW5kIpACCg5Qcm9kdWNlQ29tbWFuZBItCgRvcGVuGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5Qcm9kdWNlckgAEiMKA2FkZBgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5BZGRIABInCgV3YXRjaBgDIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAEhAKBmNhbmNlbBgEIAEoCUgAEhUKC2Fja25vd2xlZGdlGAUgASgJSAASJQoEY2FsbBgGIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5DYWxsSAASKQoHdW53YXRjaBgHIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAQgYKBGtpbmQibgoMT3BlblByb2R1Y2VyEg4KBmRlbWFuZBgBIAEoCRIrCghjb250cmFjdBgCIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5Db250cmFjdBITCgtwcm9kdWNlcl9pZBgDIAEoCRIMCgRuYW1lGAQgASgJIskECgNBZGQSDgoGbnVtYmVyGAEgASgEEg8KB3JlcXVlc3QYAiABKAwSDgoGcmVwZWF0GAMgASgIEhkKEWNvbmZpcm1lZF90aHJvdWdoGAQgASgEEhwKD2lkZW1wb3RlbmN5X2tleRgFIAEoCUgAiAEBEhkKDG9yZGVyaW5nX2tleRgGIAEoCUgBiAEBEhUKCHByaW9yaXR5GAcgASgNSAKIAQESFQoIZGVsYXlfbXMYCCABKARIA4gBARIYCgtkZWFkbGluZV9tcxgJIAEoBEgEiAEBEhgKC3RyYWNlcGFyZW50GAogASgJSAWIAQESGQoMZmFpcm5lc3Nfa2V5GAsgASgJSAaIAQESFwoKdW5pcXVlX2tleRgMIAEoCUgHiAEBEhwKD3J1bl9hdF9lcG9jaF9tcxgNIAEoBEgIiAEBEhcKD3dpdGhvdXRfb3V0Y29tZRgOIAEoCBIRCgRraW5kGA8gASgJSAmIAQESGQoMbWF4X2F0dGVtcHRzGBAgASgNSAqIAQESFQoNa2VlcF9leGlzdGluZxgRIAEoCEISChBfaWRlbXBvdGVuY3lfa2V5Qg8KDV9vcmRlcmluZ19rZXlCCwoJX3ByaW9yaXR5QgsKCV9kZWxheV9tc0IOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50Qg8KDV9mYWlybmVzc19rZXlCDQoLX3VuaXF1ZV9rZXlCEgoQX3J1bl9hdF9lcG9jaF9tc0IHCgVfa2luZEIPCg1fbWF4X2F0dGVtcHRzIicKBVdhdGNoEg4KBm51bWJlchgBIAEoBBIOCgZ0aWNrZXQYAiABKAki2AEKBENhbGwSDgoGbnVtYmVyGAEgASgEEhAKBmxvb2t1cBgCIAEoCUgAEhAKBmNhbmNlbBgDIAEoCUgAEioKBGxpc3QYBCABKAsyGi5zcGlsbHdheS5hcHAudjEuTGlzdEl0ZW1zSAASJQoEYnVsaxgFIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5CdWxrSAASFAoKc2V0X3BhdXNlZBgGIAEoCEgAEisKBWJhdGNoGAcgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJhdGNoQ2FsbEgAQgYKBGtpbmQikgIKBkNhbGxlZBIOCgZudW1iZXIYASABKAQSKwoEaXRlbRgCIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5JdGVtU3RhdHVzSAASKwoHcmVmdXNhbBgDIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKQoEcGFnZRgEIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5JdGVtUGFnZUgAEisKBXNsaWNlGAUgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJ1bGtTbGljZUgAEhUKC2hhc19jaGFuZ2VkGAYgASgISAASJwoFYmF0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuQmF0Y2hIAEIGCgRraW5kIvICCgpJdGVtU3RhdHVzEg0KBXN0YXRlGAEgASgJEhAKCGF0dGVtcHRzGAIgASgNEhcKD2ZhaWxlZF9hdHRlbXB0cxgDIAEoDRIVCghwcm9ncmVzcxgEIAEoCUgAiAEBEikKB291dGNvbWUYBSABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZRIOCgZ0aWNrZXQYBiABKAkSEQoEa2luZBgHIAEoCUgBiAEBEhIKBWJhdGNoGAggASgJSAKIAQESGAoQY3JlYXRlZF9lcG9jaF9tcxgJIAEoARIUCgdyZXF1ZXN0GAogASgMSAOIAQESKQoHZmFpbHVyZRgLIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsEhkKDGZhaXJuZXNzX2tleRgMIAEoCUgEiAEBQgsKCV9wcm9ncmVzc0IHCgVfa2luZEIICgZfYmF0Y2hCCgoIX3JlcXVlc3RCDwoNX2ZhaXJuZXNzX2tleSLrAQoKSXRlbUZpbHRlchISCgVzdGF0ZRgBIAEoCUgAiAEBEhEKBGtpbmQYAiABKAlIAYgBARISCgViYXRjaBgDIAEoCUgCiAEBEhkKDGZhaXJuZXNzX2tleRgEIAEoCUgDiAEBEhEKBGNvZGUYBSABKAlIBIgBARIaCg1vbGRlcl90aGFuX21zGAYgASgBSAWIAQESDwoHdGlja2V0cxgHIAMoCUIICgZfc3RhdGVCBwoFX2tpbmRCCAoGX2JhdGNoQg8KDV9mYWlybmVzc19rZXlCBwoFX2NvZGVCEAoOX29sZGVyX3RoYW5fbXMiZwoJTGlzdEl0ZW1zEisKBmZpbHRlchgBIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5JdGVtRmlsdGVyEg0KBWxpbWl0GAIgASgNEhMKBmN1cnNvchgDIAEoCUgAiAEBQgkKB19jdXJzb3IiUgoISXRlbVBhZ2USKgoFaXRlbXMYASADKAsyGy5zcGlsbHdheS5hcHAudjEuSXRlbVN0YXR1cxIRCgRuZXh0GAIgASgJSACIAQFCBwoFX25leHQinwEKBEJ1bGsSDgoGYWN0aW9uGAEgASgJEisKBmZpbHRlchgCIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5JdGVtRmlsdGVyEgsKA2FsbBgDIAEoCBISCgVsaW1pdBgEIAEoDUgAiAEBEhMKBmN1cnNvchgFIAEoCUgBiAEBEg8KB3Jlc3RhcnQYBiABKAhCCAoGX2xpbWl0QgkKB19jdXJzb3IidgoJQnVsa1NsaWNlEisKBmNvdW50cxgBIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5JdGVtQ291bnRzEg8KB3NraXBwZWQYAiABKA0SDwoHaXNfZnVsbBgDIAEoCBIRCgRuZXh0GAQgASgJSACIAQFCBwoFX25leHQifAoKSXRlbUNvdW50cxINCgVyZWFkeRgBIAEoDRIOCgZsZWFzZWQYAiABKA0SDwoHZGVsYXllZBgDIAEoDRIMCgRkb25lGAQgASgNEgwKBGRlYWQYBSABKA0SEQoJY2FuY2VsbGVkGAYgASgNEg8KB2V4cGlyZWQYByABKA0icwoJQmF0Y2hDYWxsEgoKAmlkGAEgASgJEigKBHBhZ2UYAiABKAsyGi5zcGlsbHdheS5hcHAudjEuQmF0Y2hQYWdlEhAKCGlzX3NhdmVkGAMgASgIEhMKBnVucGlucxgEIAEoCEgAiAEBQgkKB191bnBpbnMiegoJQmF0Y2hQYWdlEg4KBm51bWJlchgBIAEoDRIjCgVpdGVtcxgCIAMoCzIULnNwaWxsd2F5LmFwcC52MS5BZGQSEQoEbmV4dBgDIAEoCUgAiAEBEhIKBWZlbmNlGAQgASgBSAGIAQFCBwoFX25leHRCCAoGX2ZlbmNlIqUCCgVCYXRjaBIQCghpc19rbm93bhgBIAEoCBINCgVwYWdlcxgCIAEoDRITCgZjdXJzb3IYAyABKAlIAIgBARIRCglpc19zZWFsZWQYBCABKAgSFQoNd2FzX2NhbmNlbGxlZBgFIAEoCBINCgVhZGRlZBgGIAEoDRIMCgRvcGVuGAcgASgNEgwKBGRvbmUYCCABKA0SDAoEZGVhZBgJIAEoDRIRCgljYW5jZWxsZWQYCiABKA0SDwoHZXhwaXJlZBgLIAEoDRIQCghpc19zYXZlZBgMIAEoCBISCgVmZW5jZRgNIAEoAUgBiAEBEhYKCWlzX3Bpbm5lZBgOIAEoCEgCiAEBQgkKB19jdXJzb3JCCAoGX2ZlbmNlQgwKCl9pc19waW5uZWQiQAoPUHJvZHVjZVJlc3BvbnNlEi0KBmV2ZW50cxgBIAMoCzIdLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlRXZlbnQi+gEKDFByb2R1Y2VFdmVudBIxCgZvcGVuZWQYASABKAsyHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZXJPcGVuZWRIABInCgVhZGRlZBgCIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5BZGRlZEgAEi4KB3JlZnVzZWQYAyABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkUmVmdXNlZEgAEisKB291dGNvbWUYBCABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZUgAEikKBmNhbGxlZBgFIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5DYWxsZWRIAEIGCgRraW5kIj8KDlByb2R1Y2VyT3BlbmVkEhcKD3dpbmRvd19jb21tYW5kcxgBIAEoDRIUCgx3aW5kb3dfYnl0ZXMYAiABKA0iJwoFQWRkZWQSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCSJHCgpBZGRSZWZ1c2VkEg4KBm51bWJlchgBIAEoBBIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwiwgEKB091dGNvbWUSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCRILCgNydW4YAyABKA0SEAoIcHJvdmlkZXIYBCABKAkSEAoGcmVzdWx0GAUgASgMSAASMgoFZXJyb3IYBiABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvckgAEioKBnN5c3RlbRgHIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSABCBgoEa2luZCI9CgtXb3JrUmVxdWVzdBIuCghjb21tYW5kcxgBIAMoCzIcLnNwaWxsd2F5LmFwcC52MS5Xb3JrQ29tbWFuZCKAAgoLV29ya0NvbW1hbmQSKwoEb3BlbhgBIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5PcGVuV29ya2VySAASEAoGY3JlZGl0GAIgASgNSAASKQoGc2V0dGxlGAMgASgLMhcuc3BpbGx3YXkuYXBwLnYxLlNldHRsZUgAEi8KCWhlYXJ0YmVhdBgEIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5IZWFydGJlYXRIABInCgVkcmFpbhgFIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5EcmFpbkgAEiUKBHNhdmUYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuU2F2ZUgAQgYKBGtpbmQiTQoKT3BlbldvcmtlchISCgpjYXBhYmlsaXR5GAEgASgJEisKCGNvbnRyYWN0GAIgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkNvbnRyYWN0IuYBCgZTZXR0bGUSEAoIZGVsaXZlcnkYASABKAQSEgoIY29tcGxldGUYAiABKAxIABIlCgRmYWlsGAMgASgLMhUuc3BpbGx3YXkuYXBwLnYxLkZhaWxIABIzCgZyZWplY3QYBCABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvckgAEhEKB3JlbGVhc2UYBSABKAlIABInCgVzbGVlcBgGIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5TbGVlcEgAEhYKDHVua25vd25fa2luZBgHIAEoCEgAQgYKBGtpbmQiMgoFU2xlZXASEAoIZGVsYXlfbXMYASABKA0SFwoPaGFzX29ubHlfbG9va2VkGAIgASgIIiwKBFNhdmUSEAoIZGVsaXZlcnkYASABKAQSEgoKY2hlY2twb2ludBgCIAEoDCJECgVTYXZlZBIQCghkZWxpdmVyeRgBIAEoBBIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwihgEKBEZhaWwSMAoFZXJyb3IYASABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvchIVCghkZWxheV9tcxgCIAEoDUgAiAEBEhgKC2hvbGRfa2V5X21zGAMgASgNSAGIAQFCCwoJX2RlbGF5X21zQg4KDF9ob2xkX2tleV9tcyJdCglIZWFydGJlYXQSEAoIZGVsaXZlcnkYASABKAQSFQoIcHJvZ3Jlc3MYAiABKAlIAIgBARIRCgRzdGVwGAMgASgJSAGIAQFCCwoJX3Byb2dyZXNzQgcKBV9zdGVwIgcKBURyYWluIjoKDFdvcmtSZXNwb25zZRIqCgZldmVudHMYASADKAsyGi5zcGlsbHdheS5hcHAudjEuV29ya0V2ZW50IvECCglXb3JrRXZlbnQSLwoGb3BlbmVkGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLldvcmtlck9wZW5lZEgAEiUKBGl0ZW0YAiABKAsyFS5zcGlsbHdheS5hcHAudjEuSXRlbUgAEjUKDGNhbmNlbGxhdGlvbhgDIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5DYW5jZWxsYXRpb25IABIxCgdyZWZ1c2VkGAQgASgLMh4uc3BpbGx3YXkuYXBwLnYxLlNldHRsZVJlZnVzZWRIABItCglzdXNwZW5kZWQYBSABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAEisKB2RyYWluZWQYBiABKAsyGC5zcGlsbHdheS5hcHAudjEuRHJhaW5lZEgAEhUKC2NvbmN1cnJlbmN5GAcgASgNSAASJwoFc2F2ZWQYCCABKAsyFi5zcGlsbHdheS5hcHAudjEuU2F2ZWRIAEIGCgRraW5kIiMKDFdvcmtlck9wZW5lZBITCgtjb25jdXJyZW5jeRgBIAEoDSLCAwoESXRlbRIQCghkZWxpdmVyeRgBIAEoBBIOCgZ0aWNrZXQYAiABKAkSDwoHYXR0ZW1wdBgDIAEoDRIPCgdyZXF1ZXN0GAQgASgMEhgKC2RlYWRsaW5lX21zGAUgASgNSACIAQESGAoLdHJhY2VwYXJlbnQYBiABKAlIAYgBARINCgVob2xkcxgHIAEoDRIfChJzY2hlZHVsZWRfZXBvY2hfbXMYCCABKARIAogBARIXCg9pc19sYXN0X2F0dGVtcHQYCSABKAgSEQoEa2luZBgKIAEoCUgDiAEBEhIKBWJhdGNoGAsgASgJSASIAQESFwoKY2hlY2twb2ludBgMIAEoDEgFiAEBEhIKCmdlbmVyYXRpb24YDSABKA0SEAoDcnVuGA4gASgNSAaIAQESHQoQY3JlYXRlZF9lcG9jaF9tcxgPIAEoAUgHiAEBQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCFQoTX3NjaGVkdWxlZF9lcG9jaF9tc0IHCgVfa2luZEIICgZfYmF0Y2hCDQoLX2NoZWNrcG9pbnRCBgoEX3J1bkITChFfY3JlYXRlZF9lcG9jaF9tcyJcCgxDYW5jZWxsYXRpb24SEAoIZGVsaXZlcnkYASABKAQSDgoGcmVhc29uGAIgASgJEhkKDGlzX3dpdGhkcmF3bhgDIAEoCEgAiAEBQg8KDV9pc193aXRoZHJhd24iSgoNU2V0dGxlUmVmdXNlZBIOCgZ0aWNrZXQYASABKAkSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIgkKB0RyYWluZWQyqAEKC1dvcmtTZXJ2aWNlElAKB1Byb2R1Y2USHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlcXVlc3QaIC5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlc3BvbnNlKAEwARJHCgRXb3JrEhwuc3BpbGx3YXkuYXBwLnYxLldvcmtSZXF1ZXN0Gh0uc3BpbGx3YXkuYXBwLnYxLldvcmtSZXNwb25zZSgBMAFiBnByb3RvMw", [file_spillway_app_v1_refusal]);
+  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSKPAQoQQXBwbGljYXRpb25FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJcmV0cnlhYmxlGAMgASgIEg8KB2RldGFpbHMYBCABKAkSEgoFc3RhY2sYBSABKAlIAIgBARIRCgRzdGVwGAYgASgJSAGIAQFCCAoGX3N0YWNrQgcKBV9zdGVwIkMKDlByb2R1Y2VSZXF1ZXN0EjEKCGNvbW1hbmRzGAEgAygLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VDb21tYW5kIpACCg5Qcm9kdWNlQ29tbWFuZBItCgRvcGVuGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5Qcm9kdWNlckgAEiMKA2FkZBgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5BZGRIABInCgV3YXRjaBgDIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAEhAKBmNhbmNlbBgEIAEoCUgAEhUKC2Fja25vd2xlZGdlGAUgASgJSAASJQoEY2FsbBgGIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5DYWxsSAASKQoHdW53YXRjaBgHIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAQgYKBGtpbmQibgoMT3BlblByb2R1Y2VyEg4KBmRlbWFuZBgBIAEoCRIrCghjb250cmFjdBgCIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5Db250cmFjdBITCgtwcm9kdWNlcl9pZBgDIAEoCRIMCgRuYW1lGAQgASgJIskECgNBZGQSDgoGbnVtYmVyGAEgASgEEg8KB3JlcXVlc3QYAiABKAwSDgoGcmVwZWF0GAMgASgIEhkKEWNvbmZpcm1lZF90aHJvdWdoGAQgASgEEhwKD2lkZW1wb3RlbmN5X2tleRgFIAEoCUgAiAEBEhkKDG9yZGVyaW5nX2tleRgGIAEoCUgBiAEBEhUKCHByaW9yaXR5GAcgASgNSAKIAQESFQoIZGVsYXlfbXMYCCABKARIA4gBARIYCgtkZWFkbGluZV9tcxgJIAEoBEgEiAEBEhgKC3RyYWNlcGFyZW50GAogASgJSAWIAQESGQoMZmFpcm5lc3Nfa2V5GAsgASgJSAaIAQESFwoKdW5pcXVlX2tleRgMIAEoCUgHiAEBEhwKD3J1bl9hdF9lcG9jaF9tcxgNIAEoBEgIiAEBEhcKD3dpdGhvdXRfb3V0Y29tZRgOIAEoCBIRCgRraW5kGA8gASgJSAmIAQESGQoMbWF4X2F0dGVtcHRzGBAgASgNSAqIAQESFQoNa2VlcF9leGlzdGluZxgRIAEoCEISChBfaWRlbXBvdGVuY3lfa2V5Qg8KDV9vcmRlcmluZ19rZXlCCwoJX3ByaW9yaXR5QgsKCV9kZWxheV9tc0IOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50Qg8KDV9mYWlybmVzc19rZXlCDQoLX3VuaXF1ZV9rZXlCEgoQX3J1bl9hdF9lcG9jaF9tc0IHCgVfa2luZEIPCg1fbWF4X2F0dGVtcHRzIicKBVdhdGNoEg4KBm51bWJlchgBIAEoBBIOCgZ0aWNrZXQYAiABKAki2AEKBENhbGwSDgoGbnVtYmVyGAEgASgEEhAKBmxvb2t1cBgCIAEoCUgAEhAKBmNhbmNlbBgDIAEoCUgAEioKBGxpc3QYBCABKAsyGi5zcGlsbHdheS5hcHAudjEuTGlzdEl0ZW1zSAASJQoEYnVsaxgFIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5CdWxrSAASFAoKc2V0X3BhdXNlZBgGIAEoCEgAEisKBWJhdGNoGAcgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJhdGNoQ2FsbEgAQgYKBGtpbmQikgIKBkNhbGxlZBIOCgZudW1iZXIYASABKAQSKwoEaXRlbRgCIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5JdGVtU3RhdHVzSAASKwoHcmVmdXNhbBgDIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKQoEcGFnZRgEIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5JdGVtUGFnZUgAEisKBXNsaWNlGAUgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJ1bGtTbGljZUgAEhUKC2hhc19jaGFuZ2VkGAYgASgISAASJwoFYmF0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuQmF0Y2hIAEIGCgRraW5kIp8DCgpJdGVtU3RhdHVzEg0KBXN0YXRlGAEgASgJEhAKCGF0dGVtcHRzGAIgASgNEhcKD2ZhaWxlZF9hdHRlbXB0cxgDIAEoDRIVCghwcm9ncmVzcxgEIAEoCUgAiAEBEikKB291dGNvbWUYBSABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZRIOCgZ0aWNrZXQYBiABKAkSEQoEa2luZBgHIAEoCUgBiAEBEhIKBWJhdGNoGAggASgJSAKIAQESGAoQY3JlYXRlZF9lcG9jaF9tcxgJIAEoARIUCgdyZXF1ZXN0GAogASgMSAOIAQESKQoHZmFpbHVyZRgLIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsEhkKDGZhaXJuZXNzX2tleRgMIAEoCUgEiAEBEisKB2JhdGNoZXMYDSADKAsyGi5zcGlsbHdheS5hcHAudjEuSXRlbUJhdGNoQgsKCV9wcm9ncmVzc0IHCgVfa2luZEIICgZfYmF0Y2hCCgoIX3JlcXVlc3RCDwoNX2ZhaXJuZXNzX2tleSI1CglJdGVtQmF0Y2gSDAoEbmFtZRgBIAEoCRIOCgZkZW1hbmQYAiABKAkSCgoCaWQYAyABKAki6wEKCkl0ZW1GaWx0ZXISEgoFc3RhdGUYASABKAlIAIgBARIRCgRraW5kGAIgASgJSAGIAQESEgoFYmF0Y2gYAyABKAlIAogBARIZCgxmYWlybmVzc19rZXkYBCABKAlIA4gBARIRCgRjb2RlGAUgASgJSASIAQESGgoNb2xkZXJfdGhhbl9tcxgGIAEoAUgFiAEBEg8KB3RpY2tldHMYByADKAlCCAoGX3N0YXRlQgcKBV9raW5kQggKBl9iYXRjaEIPCg1fZmFpcm5lc3Nfa2V5QgcKBV9jb2RlQhAKDl9vbGRlcl90aGFuX21zImcKCUxpc3RJdGVtcxIrCgZmaWx0ZXIYASABKAsyGy5zcGlsbHdheS5hcHAudjEuSXRlbUZpbHRlchINCgVsaW1pdBgCIAEoDRITCgZjdXJzb3IYAyABKAlIAIgBAUIJCgdfY3Vyc29yIlIKCEl0ZW1QYWdlEioKBWl0ZW1zGAEgAygLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1TdGF0dXMSEQoEbmV4dBgCIAEoCUgAiAEBQgcKBV9uZXh0Ip8BCgRCdWxrEg4KBmFjdGlvbhgBIAEoCRIrCgZmaWx0ZXIYAiABKAsyGy5zcGlsbHdheS5hcHAudjEuSXRlbUZpbHRlchILCgNhbGwYAyABKAgSEgoFbGltaXQYBCABKA1IAIgBARITCgZjdXJzb3IYBSABKAlIAYgBARIPCgdyZXN0YXJ0GAYgASgIQggKBl9saW1pdEIJCgdfY3Vyc29yInYKCUJ1bGtTbGljZRIrCgZjb3VudHMYASABKAsyGy5zcGlsbHdheS5hcHAudjEuSXRlbUNvdW50cxIPCgdza2lwcGVkGAIgASgNEg8KB2lzX2Z1bGwYAyABKAgSEQoEbmV4dBgEIAEoCUgAiAEBQgcKBV9uZXh0InwKCkl0ZW1Db3VudHMSDQoFcmVhZHkYASABKA0SDgoGbGVhc2VkGAIgASgNEg8KB2RlbGF5ZWQYAyABKA0SDAoEZG9uZRgEIAEoDRIMCgRkZWFkGAUgASgNEhEKCWNhbmNlbGxlZBgGIAEoDRIPCgdleHBpcmVkGAcgASgNInMKCUJhdGNoQ2FsbBIKCgJpZBgBIAEoCRIoCgRwYWdlGAIgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJhdGNoUGFnZRIQCghpc19zYXZlZBgDIAEoCBITCgZ1bnBpbnMYBCABKAhIAIgBAUIJCgdfdW5waW5zInoKCUJhdGNoUGFnZRIOCgZudW1iZXIYASABKA0SIwoFaXRlbXMYAiADKAsyFC5zcGlsbHdheS5hcHAudjEuQWRkEhEKBG5leHQYAyABKAlIAIgBARISCgVmZW5jZRgEIAEoAUgBiAEBQgcKBV9uZXh0QggKBl9mZW5jZSKlAgoFQmF0Y2gSEAoIaXNfa25vd24YASABKAgSDQoFcGFnZXMYAiABKA0SEwoGY3Vyc29yGAMgASgJSACIAQESEQoJaXNfc2VhbGVkGAQgASgIEhUKDXdhc19jYW5jZWxsZWQYBSABKAgSDQoFYWRkZWQYBiABKA0SDAoEb3BlbhgHIAEoDRIMCgRkb25lGAggASgNEgwKBGRlYWQYCSABKA0SEQoJY2FuY2VsbGVkGAogASgNEg8KB2V4cGlyZWQYCyABKA0SEAoIaXNfc2F2ZWQYDCABKAgSEgoFZmVuY2UYDSABKAFIAYgBARIWCglpc19waW5uZWQYDiABKAhIAogBAUIJCgdfY3Vyc29yQggKBl9mZW5jZUIMCgpfaXNfcGlubmVkIkAKD1Byb2R1Y2VSZXNwb25zZRItCgZldmVudHMYASADKAsyHS5zcGlsbHdheS5hcHAudjEuUHJvZHVjZUV2ZW50IvoBCgxQcm9kdWNlRXZlbnQSMQoGb3BlbmVkGAEgASgLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VyT3BlbmVkSAASJwoFYWRkZWQYAiABKAsyFi5zcGlsbHdheS5hcHAudjEuQWRkZWRIABIuCgdyZWZ1c2VkGAMgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkFkZFJlZnVzZWRIABIrCgdvdXRjb21lGAQgASgLMhguc3BpbGx3YXkuYXBwLnYxLk91dGNvbWVIABIpCgZjYWxsZWQYBSABKAsyFy5zcGlsbHdheS5hcHAudjEuQ2FsbGVkSABCBgoEa2luZCI/Cg5Qcm9kdWNlck9wZW5lZBIXCg93aW5kb3dfY29tbWFuZHMYASABKA0SFAoMd2luZG93X2J5dGVzGAIgASgNIicKBUFkZGVkEg4KBm51bWJlchgBIAEoBBIOCgZ0aWNrZXQYAiABKAkiRwoKQWRkUmVmdXNlZBIOCgZudW1iZXIYASABKAQSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIsIBCgdPdXRjb21lEg4KBm51bWJlchgBIAEoBBIOCgZ0aWNrZXQYAiABKAkSCwoDcnVuGAMgASgNEhAKCHByb3ZpZGVyGAQgASgJEhAKBnJlc3VsdBgFIAEoDEgAEjIKBWVycm9yGAYgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIqCgZzeXN0ZW0YByABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAQgYKBGtpbmQiPQoLV29ya1JlcXVlc3QSLgoIY29tbWFuZHMYASADKAsyHC5zcGlsbHdheS5hcHAudjEuV29ya0NvbW1hbmQigAIKC1dvcmtDb21tYW5kEisKBG9wZW4YASABKAsyGy5zcGlsbHdheS5hcHAudjEuT3BlbldvcmtlckgAEhAKBmNyZWRpdBgCIAEoDUgAEikKBnNldHRsZRgDIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5TZXR0bGVIABIvCgloZWFydGJlYXQYBCABKAsyGi5zcGlsbHdheS5hcHAudjEuSGVhcnRiZWF0SAASJwoFZHJhaW4YBSABKAsyFi5zcGlsbHdheS5hcHAudjEuRHJhaW5IABIlCgRzYXZlGAYgASgLMhUuc3BpbGx3YXkuYXBwLnYxLlNhdmVIAEIGCgRraW5kIk0KCk9wZW5Xb3JrZXISEgoKY2FwYWJpbGl0eRgBIAEoCRIrCghjb250cmFjdBgCIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5Db250cmFjdCLmAQoGU2V0dGxlEhAKCGRlbGl2ZXJ5GAEgASgEEhIKCGNvbXBsZXRlGAIgASgMSAASJQoEZmFpbBgDIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5GYWlsSAASMwoGcmVqZWN0GAQgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIRCgdyZWxlYXNlGAUgASgJSAASJwoFc2xlZXAYBiABKAsyFi5zcGlsbHdheS5hcHAudjEuU2xlZXBIABIWCgx1bmtub3duX2tpbmQYByABKAhIAEIGCgRraW5kIjIKBVNsZWVwEhAKCGRlbGF5X21zGAEgASgNEhcKD2hhc19vbmx5X2xvb2tlZBgCIAEoCCIsCgRTYXZlEhAKCGRlbGl2ZXJ5GAEgASgEEhIKCmNoZWNrcG9pbnQYAiABKAwiRAoFU2F2ZWQSEAoIZGVsaXZlcnkYASABKAQSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIoYBCgRGYWlsEjAKBWVycm9yGAEgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3ISFQoIZGVsYXlfbXMYAiABKA1IAIgBARIYCgtob2xkX2tleV9tcxgDIAEoDUgBiAEBQgsKCV9kZWxheV9tc0IOCgxfaG9sZF9rZXlfbXMiXQoJSGVhcnRiZWF0EhAKCGRlbGl2ZXJ5GAEgASgEEhUKCHByb2dyZXNzGAIgASgJSACIAQESEQoEc3RlcBgDIAEoCUgBiAEBQgsKCV9wcm9ncmVzc0IHCgVfc3RlcCIHCgVEcmFpbiI6CgxXb3JrUmVzcG9uc2USKgoGZXZlbnRzGAEgAygLMhouc3BpbGx3YXkuYXBwLnYxLldvcmtFdmVudCLxAgoJV29ya0V2ZW50Ei8KBm9wZW5lZBgBIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5Xb3JrZXJPcGVuZWRIABIlCgRpdGVtGAIgASgLMhUuc3BpbGx3YXkuYXBwLnYxLkl0ZW1IABI1CgxjYW5jZWxsYXRpb24YAyABKAsyHS5zcGlsbHdheS5hcHAudjEuQ2FuY2VsbGF0aW9uSAASMQoHcmVmdXNlZBgEIAEoCzIeLnNwaWxsd2F5LmFwcC52MS5TZXR0bGVSZWZ1c2VkSAASLQoJc3VzcGVuZGVkGAUgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIABIrCgdkcmFpbmVkGAYgASgLMhguc3BpbGx3YXkuYXBwLnYxLkRyYWluZWRIABIVCgtjb25jdXJyZW5jeRgHIAEoDUgAEicKBXNhdmVkGAggASgLMhYuc3BpbGx3YXkuYXBwLnYxLlNhdmVkSABCBgoEa2luZCIjCgxXb3JrZXJPcGVuZWQSEwoLY29uY3VycmVuY3kYASABKA0iwgMKBEl0ZW0SEAoIZGVsaXZlcnkYASABKAQSDgoGdGlja2V0GAIgASgJEg8KB2F0dGVtcHQYAyABKA0SDwoHcmVxdWVzdBgEIAEoDBIYCgtkZWFkbGluZV9tcxgFIAEoDUgAiAEBEhgKC3RyYWNlcGFyZW50GAYgASgJSAGIAQESDQoFaG9sZHMYByABKA0SHwoSc2NoZWR1bGVkX2Vwb2NoX21zGAggASgESAKIAQESFwoPaXNfbGFzdF9hdHRlbXB0GAkgASgIEhEKBGtpbmQYCiABKAlIA4gBARISCgViYXRjaBgLIAEoCUgEiAEBEhcKCmNoZWNrcG9pbnQYDCABKAxIBYgBARISCgpnZW5lcmF0aW9uGA0gASgNEhAKA3J1bhgOIAEoDUgGiAEBEh0KEGNyZWF0ZWRfZXBvY2hfbXMYDyABKAFIB4gBAUIOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50QhUKE19zY2hlZHVsZWRfZXBvY2hfbXNCBwoFX2tpbmRCCAoGX2JhdGNoQg0KC19jaGVja3BvaW50QgYKBF9ydW5CEwoRX2NyZWF0ZWRfZXBvY2hfbXMiXAoMQ2FuY2VsbGF0aW9uEhAKCGRlbGl2ZXJ5GAEgASgEEg4KBnJlYXNvbhgCIAEoCRIZCgxpc193aXRoZHJhd24YAyABKAhIAIgBAUIPCg1faXNfd2l0aGRyYXduIkoKDVNldHRsZVJlZnVzZWQSDgoGdGlja2V0GAEgASgJEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCIJCgdEcmFpbmVkMqgBCgtXb3JrU2VydmljZRJQCgdQcm9kdWNlEh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VSZXF1ZXN0GiAuc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VSZXNwb25zZSgBMAESRwoEV29yaxIcLnNwaWxsd2F5LmFwcC52MS5Xb3JrUmVxdWVzdBodLnNwaWxsd2F5LmFwcC52MS5Xb3JrUmVzcG9uc2UoATABYgZwcm90bzM", [file_spillway_app_v1_refusal]);
 
 /**
  * The message types that a program was built with. The sidecar compares them with the manifest, and
@@ -699,6 +699,14 @@ export type ItemStatus = Message<"spillway.app.v1.ItemStatus"> & {
    * @generated from field: optional string fairness_key = 12;
    */
   fairnessKey?: string | undefined;
+
+  /**
+   * Not in a list: the batches that it has begun as a parent, also once it has ended. They are
+   * read from a checkpoint of the form `{"steps": [{"name": …, "batch": {"demand": …, "id": …}}]}`.
+   *
+   * @generated from field: repeated spillway.app.v1.ItemBatch batches = 13;
+   */
+  batches: ItemBatch[];
 };
 
 /**
@@ -707,6 +715,41 @@ export type ItemStatus = Message<"spillway.app.v1.ItemStatus"> & {
  */
 export const ItemStatusSchema: GenMessage<ItemStatus> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 9);
+
+/**
+ * A batch that an item has begun.
+ *
+ * @generated from message spillway.app.v1.ItemBatch
+ */
+export type ItemBatch = Message<"spillway.app.v1.ItemBatch"> & {
+  /**
+   * The name that the parent has given it.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The Demand of its children.
+   *
+   * @generated from field: string demand = 2;
+   */
+  demand: string;
+
+  /**
+   * For `ItemFilter.batch` in that Demand.
+   *
+   * @generated from field: string id = 3;
+   */
+  id: string;
+};
+
+/**
+ * Describes the message spillway.app.v1.ItemBatch.
+ * Use `create(ItemBatchSchema)` to create a new message.
+ */
+export const ItemBatchSchema: GenMessage<ItemBatch> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 10);
 
 /**
  * Selects the items that match all fields that are set.
@@ -769,7 +812,7 @@ export type ItemFilter = Message<"spillway.app.v1.ItemFilter"> & {
  * Use `create(ItemFilterSchema)` to create a new message.
  */
 export const ItemFilterSchema: GenMessage<ItemFilter> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 10);
+  messageDesc(file_spillway_app_v1_work, 11);
 
 /**
  * Requests a page of items, in the order in which the queue has accepted them.
@@ -804,7 +847,7 @@ export type ListItems = Message<"spillway.app.v1.ListItems"> & {
  * Use `create(ListItemsSchema)` to create a new message.
  */
 export const ListItemsSchema: GenMessage<ListItems> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 11);
+  messageDesc(file_spillway_app_v1_work, 12);
 
 /**
  * The response to `list`.
@@ -832,7 +875,7 @@ export type ItemPage = Message<"spillway.app.v1.ItemPage"> & {
  * Use `create(ItemPageSchema)` to create a new message.
  */
 export const ItemPageSchema: GenMessage<ItemPage> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 12);
+  messageDesc(file_spillway_app_v1_work, 13);
 
 /**
  * Handles one slice of the items that match a filter, so that the queue goes on meanwhile. Send it
@@ -892,7 +935,7 @@ export type Bulk = Message<"spillway.app.v1.Bulk"> & {
  * Use `create(BulkSchema)` to create a new message.
  */
 export const BulkSchema: GenMessage<Bulk> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 13);
+  messageDesc(file_spillway_app_v1_work, 14);
 
 /**
  * The response to `bulk`.
@@ -934,7 +977,7 @@ export type BulkSlice = Message<"spillway.app.v1.BulkSlice"> & {
  * Use `create(BulkSliceSchema)` to create a new message.
  */
 export const BulkSliceSchema: GenMessage<BulkSlice> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 14);
+  messageDesc(file_spillway_app_v1_work, 15);
 
 /**
  * The items in each state. Those that have ended count while they are retained.
@@ -997,7 +1040,7 @@ export type ItemCounts = Message<"spillway.app.v1.ItemCounts"> & {
  * Use `create(ItemCountsSchema)` to create a new message.
  */
 export const ItemCountsSchema: GenMessage<ItemCounts> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 15);
+  messageDesc(file_spillway_app_v1_work, 16);
 
 /**
  * A batch is a group of items that another item, its parent, adds in pages and then waits for. The
@@ -1043,7 +1086,7 @@ export type BatchCall = Message<"spillway.app.v1.BatchCall"> & {
  * Use `create(BatchCallSchema)` to create a new message.
  */
 export const BatchCallSchema: GenMessage<BatchCall> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 16);
+  messageDesc(file_spillway_app_v1_work, 17);
 
 /**
  * See BatchCall.page.
@@ -1088,7 +1131,7 @@ export type BatchPage = Message<"spillway.app.v1.BatchPage"> & {
  * Use `create(BatchPageSchema)` to create a new message.
  */
 export const BatchPageSchema: GenMessage<BatchPage> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 17);
+  messageDesc(file_spillway_app_v1_work, 18);
 
 /**
  * One committed state of a batch. It has ended when it is sealed and no item is open.
@@ -1200,7 +1243,7 @@ export type Batch = Message<"spillway.app.v1.Batch"> & {
  * Use `create(BatchSchema)` to create a new message.
  */
 export const BatchSchema: GenMessage<Batch> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 18);
+  messageDesc(file_spillway_app_v1_work, 19);
 
 /**
  * A batch of events for a producer.
@@ -1221,7 +1264,7 @@ export type ProduceResponse = Message<"spillway.app.v1.ProduceResponse"> & {
  * Use `create(ProduceResponseSchema)` to create a new message.
  */
 export const ProduceResponseSchema: GenMessage<ProduceResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 19);
+  messageDesc(file_spillway_app_v1_work, 20);
 
 /**
  * One event for a producer.
@@ -1282,7 +1325,7 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
  * Use `create(ProduceEventSchema)` to create a new message.
  */
 export const ProduceEventSchema: GenMessage<ProduceEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 20);
+  messageDesc(file_spillway_app_v1_work, 21);
 
 /**
  * The flow-control window. If a producer exceeds it, the sidecar closes the stream.
@@ -1310,7 +1353,7 @@ export type ProducerOpened = Message<"spillway.app.v1.ProducerOpened"> & {
  * Use `create(ProducerOpenedSchema)` to create a new message.
  */
 export const ProducerOpenedSchema: GenMessage<ProducerOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 21);
+  messageDesc(file_spillway_app_v1_work, 22);
 
 /**
  * The response to an `add` or a `watch`.
@@ -1338,7 +1381,7 @@ export type Added = Message<"spillway.app.v1.Added"> & {
  * Use `create(AddedSchema)` to create a new message.
  */
 export const AddedSchema: GenMessage<Added> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 22);
+  messageDesc(file_spillway_app_v1_work, 23);
 
 /**
  * The response to an `add` that was refused.
@@ -1366,7 +1409,7 @@ export type AddRefused = Message<"spillway.app.v1.AddRefused"> & {
  * Use `create(AddRefusedSchema)` to create a new message.
  */
 export const AddRefusedSchema: GenMessage<AddRefused> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 23);
+  messageDesc(file_spillway_app_v1_work, 24);
 
 /**
  * How an item finished.
@@ -1439,7 +1482,7 @@ export type Outcome = Message<"spillway.app.v1.Outcome"> & {
  * Use `create(OutcomeSchema)` to create a new message.
  */
 export const OutcomeSchema: GenMessage<Outcome> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 24);
+  messageDesc(file_spillway_app_v1_work, 25);
 
 /**
  * A batch of a worker's commands.
@@ -1460,7 +1503,7 @@ export type WorkRequest = Message<"spillway.app.v1.WorkRequest"> & {
  * Use `create(WorkRequestSchema)` to create a new message.
  */
 export const WorkRequestSchema: GenMessage<WorkRequest> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 25);
+  messageDesc(file_spillway_app_v1_work, 26);
 
 /**
  * One command of a worker.
@@ -1530,7 +1573,7 @@ export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
  * Use `create(WorkCommandSchema)` to create a new message.
  */
 export const WorkCommandSchema: GenMessage<WorkCommand> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 26);
+  messageDesc(file_spillway_app_v1_work, 27);
 
 /**
  * Names the Capability.
@@ -1558,7 +1601,7 @@ export type OpenWorker = Message<"spillway.app.v1.OpenWorker"> & {
  * Use `create(OpenWorkerSchema)` to create a new message.
  */
 export const OpenWorkerSchema: GenMessage<OpenWorker> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 27);
+  messageDesc(file_spillway_app_v1_work, 28);
 
 /**
  * The settlement of an attempt.
@@ -1635,7 +1678,7 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
  * Use `create(SettleSchema)` to create a new message.
  */
 export const SettleSchema: GenMessage<Settle> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 28);
+  messageDesc(file_spillway_app_v1_work, 29);
 
 /**
  * See Settle.sleep. The item keeps its ordering key.
@@ -1663,7 +1706,7 @@ export type Sleep = Message<"spillway.app.v1.Sleep"> & {
  * Use `create(SleepSchema)` to create a new message.
  */
 export const SleepSchema: GenMessage<Sleep> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 29);
+  messageDesc(file_spillway_app_v1_work, 30);
 
 /**
  * Replaces the checkpoint of an item, which each later delivery has. Each `save` gets one `saved`.
@@ -1695,7 +1738,7 @@ export type Save = Message<"spillway.app.v1.Save"> & {
  * Use `create(SaveSchema)` to create a new message.
  */
 export const SaveSchema: GenMessage<Save> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 30);
+  messageDesc(file_spillway_app_v1_work, 31);
 
 /**
  * The response to a `save`.
@@ -1725,7 +1768,7 @@ export type Saved = Message<"spillway.app.v1.Saved"> & {
  * Use `create(SavedSchema)` to create a new message.
  */
 export const SavedSchema: GenMessage<Saved> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 31);
+  messageDesc(file_spillway_app_v1_work, 32);
 
 /**
  * A failed attempt.
@@ -1761,7 +1804,7 @@ export type Fail = Message<"spillway.app.v1.Fail"> & {
  * Use `create(FailSchema)` to create a new message.
  */
 export const FailSchema: GenMessage<Fail> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 32);
+  messageDesc(file_spillway_app_v1_work, 33);
 
 /**
  * Reports the progress of an attempt.
@@ -1797,7 +1840,7 @@ export type Heartbeat = Message<"spillway.app.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 33);
+  messageDesc(file_spillway_app_v1_work, 34);
 
 /**
  * Stops the delivery of items.
@@ -1812,7 +1855,7 @@ export type Drain = Message<"spillway.app.v1.Drain"> & {
  * Use `create(DrainSchema)` to create a new message.
  */
 export const DrainSchema: GenMessage<Drain> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 34);
+  messageDesc(file_spillway_app_v1_work, 35);
 
 /**
  * A batch of events for a worker.
@@ -1833,7 +1876,7 @@ export type WorkResponse = Message<"spillway.app.v1.WorkResponse"> & {
  * Use `create(WorkResponseSchema)` to create a new message.
  */
 export const WorkResponseSchema: GenMessage<WorkResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 35);
+  messageDesc(file_spillway_app_v1_work, 36);
 
 /**
  * One event for a worker.
@@ -1918,7 +1961,7 @@ export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
  * Use `create(WorkEventSchema)` to create a new message.
  */
 export const WorkEventSchema: GenMessage<WorkEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 36);
+  messageDesc(file_spillway_app_v1_work, 37);
 
 /**
  * The stream is open.
@@ -1939,7 +1982,7 @@ export type WorkerOpened = Message<"spillway.app.v1.WorkerOpened"> & {
  * Use `create(WorkerOpenedSchema)` to create a new message.
  */
 export const WorkerOpenedSchema: GenMessage<WorkerOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 37);
+  messageDesc(file_spillway_app_v1_work, 38);
 
 /**
  * An attempt at an item.
@@ -2046,7 +2089,7 @@ export type Item = Message<"spillway.app.v1.Item"> & {
   run?: number | undefined;
 
   /**
-   * When it was added, in ms since 1970.
+   * When it was added, in ms since 1970. It is the same in all attempts and runs.
    *
    * @generated from field: optional double created_epoch_ms = 15;
    */
@@ -2058,7 +2101,7 @@ export type Item = Message<"spillway.app.v1.Item"> & {
  * Use `create(ItemSchema)` to create a new message.
  */
 export const ItemSchema: GenMessage<Item> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 38);
+  messageDesc(file_spillway_app_v1_work, 39);
 
 /**
  * The producer has cancelled the item, or its lease was lost.
@@ -2081,7 +2124,7 @@ export type Cancellation = Message<"spillway.app.v1.Cancellation"> & {
   reason: string;
 
   /**
-   * The item was cancelled or has expired. Absent: the lease was lost, and the item may run again.
+   * The item was cancelled or has expired. Otherwise the lease was lost, and it may run again.
    *
    * @generated from field: optional bool is_withdrawn = 3;
    */
@@ -2093,7 +2136,7 @@ export type Cancellation = Message<"spillway.app.v1.Cancellation"> & {
  * Use `create(CancellationSchema)` to create a new message.
  */
 export const CancellationSchema: GenMessage<Cancellation> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 39);
+  messageDesc(file_spillway_app_v1_work, 40);
 
 /**
  * Why a `settle` did not take effect.
@@ -2121,7 +2164,7 @@ export type SettleRefused = Message<"spillway.app.v1.SettleRefused"> & {
  * Use `create(SettleRefusedSchema)` to create a new message.
  */
 export const SettleRefusedSchema: GenMessage<SettleRefused> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 40);
+  messageDesc(file_spillway_app_v1_work, 41);
 
 /**
  * No item follows.
@@ -2136,7 +2179,7 @@ export type Drained = Message<"spillway.app.v1.Drained"> & {
  * Use `create(DrainedSchema)` to create a new message.
  */
 export const DrainedSchema: GenMessage<Drained> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 41);
+  messageDesc(file_spillway_app_v1_work, 42);
 
 /**
  * Pull work. Open one stream for each Demand and each Capability that the program uses.

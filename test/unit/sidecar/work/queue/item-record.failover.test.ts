@@ -91,8 +91,9 @@ const histories: fc.Arbitrary<History> = fc.record({
   steps: fc.array(anyStep, { minLength: 1, maxLength: 6 }),
 });
 
+const calendar = { nowEpochMs: () => 0, nextEpochMs: () => Infinity };
 const newPrimary = (nodeId: string) =>
-  new DemandRig({}, { self: { nodeId, incarnation: 1 }, queueId: 77 });
+  new DemandRig({}, { self: { nodeId, incarnation: 1 }, queueId: 77, calendar });
 
 function act(rig: DemandRig, action: string, workerId: string): void {
   const sequences = rig.queue.sequences();

@@ -154,7 +154,7 @@ class Called(_message.Message):
     def __init__(self, number: _Optional[int] = ..., item: _Optional[_Union[ItemStatus, _Mapping]] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., page: _Optional[_Union[ItemPage, _Mapping]] = ..., slice: _Optional[_Union[BulkSlice, _Mapping]] = ..., has_changed: bool = ..., batch: _Optional[_Union[Batch, _Mapping]] = ...) -> None: ...
 
 class ItemStatus(_message.Message):
-    __slots__ = ("state", "attempts", "failed_attempts", "progress", "outcome", "ticket", "kind", "batch", "created_epoch_ms", "request", "failure", "fairness_key")
+    __slots__ = ("state", "attempts", "failed_attempts", "progress", "outcome", "ticket", "kind", "batch", "created_epoch_ms", "request", "failure", "fairness_key", "batches")
     STATE_FIELD_NUMBER: _ClassVar[int]
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     FAILED_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
@@ -167,6 +167,7 @@ class ItemStatus(_message.Message):
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     FAILURE_FIELD_NUMBER: _ClassVar[int]
     FAIRNESS_KEY_FIELD_NUMBER: _ClassVar[int]
+    BATCHES_FIELD_NUMBER: _ClassVar[int]
     state: str
     attempts: int
     failed_attempts: int
@@ -179,7 +180,18 @@ class ItemStatus(_message.Message):
     request: bytes
     failure: _refusal_pb2.Refusal
     fairness_key: str
-    def __init__(self, state: _Optional[str] = ..., attempts: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., progress: _Optional[str] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ..., ticket: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., created_epoch_ms: _Optional[float] = ..., request: _Optional[bytes] = ..., failure: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., fairness_key: _Optional[str] = ...) -> None: ...
+    batches: _containers.RepeatedCompositeFieldContainer[ItemBatch]
+    def __init__(self, state: _Optional[str] = ..., attempts: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., progress: _Optional[str] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ..., ticket: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., created_epoch_ms: _Optional[float] = ..., request: _Optional[bytes] = ..., failure: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., fairness_key: _Optional[str] = ..., batches: _Optional[_Iterable[_Union[ItemBatch, _Mapping]]] = ...) -> None: ...
+
+class ItemBatch(_message.Message):
+    __slots__ = ("name", "demand", "id")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    DEMAND_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    demand: str
+    id: str
+    def __init__(self, name: _Optional[str] = ..., demand: _Optional[str] = ..., id: _Optional[str] = ...) -> None: ...
 
 class ItemFilter(_message.Message):
     __slots__ = ("state", "kind", "batch", "fairness_key", "code", "older_than_ms", "tickets")

@@ -1,0 +1,83 @@
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { expect, test, vi } from "vitest";
+import {
+  WorkCommandSchema,
+  type WorkEvent,
+} from "../../../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { workHandler } from "../../../../../../sidecar/work/api/grpc/work-stream.ts";
+import { encodeItemJson } from "../../../../../../sidecar/work/api/http/item-json.ts";
+import { createWorkService } from "../../../../../../sidecar/work/node.ts";
+import type { Json } from "../../../../../support/manifests.ts";
+import { ReplicatedPods } from "../../../../../support/replicated-pods.ts";
+
+/** A worker's stream, and a pod that is not the primary. */
+async function rig() {
+  const pods = await ReplicatedPods.start(3, { lease: { maxRuntimeMs: 20_000 } });
+  const [work, timers] = [createWorkService((await pods.worker()).node), pods.cluster.time];
+  let next = Promise.withResolvers<Json>();
+  const onEvent = ({ kind }: WorkEvent): void => next.resolve(kind.value);
+  const handler = workHandler({ isFull: false, send: onEvent, end: vi.fn() }, { work, timers });
+  const send = (kind: MessageInitShape<typeof WorkCommandSchema>["kind"]) =>
+    handler.onCommands([create(WorkCommandSchema, { kind })]);
+  const eventAfter = (action: () => unknown): Promise<Json> => {
+    next = Promise.withResolvers();
+    action();
+    return pods.response(next.promise);
+  };
+  send({ case: "open", value: { capability: "echo" } });
+  const take = () => eventAfter(() => send({ case: "credit", value: 1 }));
+  const attempt = async (kind: Json): Promise<Json> => {
+    const item = await take();
+    send({ case: "settle", value: { delivery: item.delivery, kind } });
+    await timers.elapse(100);
+    return item;
+  };
+  return { pods, pod: pods.role("forwarder"), take, attempt, eventAfter };
+}
+
+const sleep = { case: "sleep", value: { delayMs: 1 } };
+const error = { code: "BAD", message: "it failed", retryable: true };
+
+test("each redrive of a dead item begins a run, and nothing else does", async () => {
+  const { pods, pod, take, attempt } = await rig();
+  const ticket = await pods.add(pod);
+  const items = [await attempt({ case: "fail", value: { error, delayMs: 60_000 } })];
+  await pods.value(pod.work.redrive(ticket));
+  items.push(await attempt({ case: "reject", value: error }));
+  await pods.value(pod.work.redrive(ticket));
+  items.push(await attempt(sleep));
+  await pods.kill(pods.role("primary"));
+  items.push(await attempt({ case: "reject", value: error }));
+  await pods.value(pod.work.bulk("echo", { action: "redrive", filter: { state: "dead" } }));
+  items.push(await take());
+  expect(items.map(({ run }) => run)).toEqual([undefined, undefined, 2, 2, 3]);
+});
+
+test("all attempts and lookups have one time of the add, whatever the clocks do", async () => {
+  const { pods, pod, attempt } = await rig();
+  const addedEpochMs = pods.cluster.nowEpochMs();
+  const ticket = await pods.add(pod, { delayMs: 5_000 });
+  const { createdEpochMs } = await attempt(sleep);
+  expect(createdEpochMs).toBeCloseTo(addedEpochMs, -2);
+  await pods.kill(pods.role("primary"));
+  const nowEpochMs = pods.cluster.nowEpochMs.bind(pods.cluster);
+  pods.cluster.nowEpochMs = () => nowEpochMs() + 1_000;
+  const last = await attempt({ case: "complete", value: new Uint8Array() });
+  const json = encodeItemJson(await pods.value(pod.work.item(ticket)), pod.work);
+  const dates = [last.createdEpochMs, Date.parse(JSON.parse(String(json)).createdAt)];
+  expect(dates).toEqual([createdEpochMs, createdEpochMs]);
+});
+
+test.each([
+  ["a cancelled item", true],
+  ["an expired item", true],
+  ["an item that runs too long", false],
+])("the cancellation of %s says whether it is withdrawn", async (cause, isWithdrawn) => {
+  const { pods, pod, take, eventAfter } = await rig();
+  const ticket = await pods.add(pod, cause === "an expired item" ? { deadlineMs: 10_000 } : {});
+  await take();
+  const cancellation = await eventAfter(() => {
+    if (cause === "a cancelled item") void pod.work.cancel(ticket);
+  });
+  expect(cancellation).toMatchObject({ isWithdrawn });
+});
