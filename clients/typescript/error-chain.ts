@@ -18,22 +18,28 @@ const maxErrors = 8;
 const maxMembers = 3;
 const maxCauseLength = 300;
 
-/** The thrown value, and then its causes, depth first. */
+/** The fields of the thrown value, and then those of its causes. */
 export function errorChain(thrown: unknown): [ChainedError, ...ChainedError[]] {
+  return [readError(thrown), ...withCauses(thrown).slice(1).map(readError)];
+}
+
+/** The thrown value, and then its causes, depth first. */
+export function withCauses(thrown: unknown, bounds = { maxErrors, maxMembers }): unknown[] {
   const seen = new Set<unknown>();
   const visit = (value: unknown): void => {
-    if (seen.has(value) || seen.size >= maxErrors) return;
+    if (seen.has(value) || seen.size >= bounds.maxErrors) return;
     seen.add(value);
     // Validation errors have a list `errors` too, which may quote the payload.
     const isAggregate = fieldOf(value, "name") === "AggregateError";
     const members = isAggregate ? fieldOf(value, "errors") : undefined;
-    const causes = Array.from({ length: maxMembers }, (_, index) => fieldOf(members, index));
+    const length = isAggregate ? bounds.maxMembers : 0;
+    const causes = Array.from({ length }, (_, index) => fieldOf(members, index));
     for (const cause of [...causes, fieldOf(value, "cause")]) {
       if (cause !== undefined && cause !== null) visit(cause);
     }
   };
   visit(thrown);
-  return [readError(thrown), ...[...seen].slice(1).map(readError)];
+  return [...seen];
 }
 
 /**

@@ -14,6 +14,13 @@ export { ItemError, WorkerError } from "./work/item-error.ts";
 export { SdkError } from "./sdk-error.ts";
 export { SessionCacheManager } from "./sessions/session-cache-manager.ts";
 export { InterruptedError, RejectError, RetryableError } from "./work/work-error.ts";
+export { StepError } from "./work/steps/step-error.ts";
+export type {
+  AfterJson,
+  ArrayAfterJson,
+  ElementAfterJson,
+  ObjectAfterJson,
+} from "./work/steps/after-json.ts";
 export type {
   BatchFunction,
   CapabilityFunction,

@@ -22,7 +22,7 @@ export type WarningCode =
   | "CONTRACT_MISMATCH"
   /** The handler of a Demand, or a listener, threw an error. The outcome counts as handled. */
   | "HANDLER_FAILED"
-  /** The function of a Capability threw an unexpected error, or returned an invalid result. */
+  /** The function of a Capability threw an unexpected error, or made a fatal mistake. */
   | "ATTEMPT_FAILED"
   /** The function of a Capability still holds its slot, although its `signal` has aborted. */
   | "ATTEMPT_STUCK"

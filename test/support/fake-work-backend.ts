@@ -119,6 +119,8 @@ export class FakeCapabilityEndpoint extends FakeEndpoint<WorkCommand, WorkEvent>
   concurrency = 1;
   /** Answers `drain` at once. */
   autoDrain = true;
+  /** Gets each command after it was recorded. */
+  onCommand: ((kind: WorkCommand["kind"]) => void) | undefined;
   #lastDelivery = 0n;
 
   send(kind: MessageInitShape<typeof WorkEventSchema>["kind"]): void {
@@ -128,7 +130,7 @@ export class FakeCapabilityEndpoint extends FakeEndpoint<WorkCommand, WorkEvent>
   /** Sends an item as soon as there is credit. @returns its delivery. */
   async deliver(
     request: Uint8Array,
-    fields: Pick<MessageInitShape<typeof ItemSchema>, "checkpoint" | "batch"> = {},
+    fields: Pick<MessageInitShape<typeof ItemSchema>, "checkpoint" | "batch" | "run"> = {},
   ): Promise<bigint> {
     while (this.credit === 0) await new Promise(setImmediate);
     this.credit -= 1;
@@ -150,6 +152,7 @@ export class FakeCapabilityEndpoint extends FakeEndpoint<WorkCommand, WorkEvent>
       this.credit = 0;
       this.send({ case: "drained", value: {} });
     }
+    this.onCommand?.(kind);
   }
 }
 

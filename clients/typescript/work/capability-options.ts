@@ -4,6 +4,7 @@ import type { ContractOptions } from "./contract-options.ts";
 import type { Demand } from "./demand.ts";
 import type { BatchItemOptions, BatchSource } from "./item-options.ts";
 import type { KindName, KindOptions, KindRequest, KindResult, Kinds } from "./kinds.ts";
+import type { AfterJson } from "./steps/after-json.ts";
 
 /** Options of a Capability: its contract, its name, and how it works. */
 export type CapabilityOptions<Req, Res> = ContractOptions<Req, Res> & WorkerOptions<Req, Res>;
@@ -29,7 +30,8 @@ export interface WorkerOptions<Req, Res> {
 
 /**
  * Runs around each attempt. `next` calls the function of the Capability. What the middleware
- * returns or throws is the attempt's result or error.
+ * returns or throws is the attempt's result or error. If the item is given back, as by a sleep,
+ * `next` rejects with an {@link InterruptedError}, so the middleware's `finally` runs.
  */
 export type Middleware<Req, Res> = (
   item: Req,
@@ -37,19 +39,30 @@ export type Middleware<Req, Res> = (
   next: () => Promise<MessageInput<Res>>,
 ) => MessageInput<Res> | Promise<MessageInput<Res>>;
 
-/** The context that the function of a Capability gets besides the request. */
+/**
+ * The context that the function of a Capability gets besides the request.
+ *
+ * `save`, `step`, `sleep`, `snooze` and `batch` may give the item back to its queue. Such a call
+ * never settles, so no `catch` and no `finally` of the function runs. Hold connections and locks
+ * inside a step or in a middleware.
+ */
 export interface WorkContext {
   /**
-   * Aborts when nobody needs the result any more: the item was cancelled, its lease has ended, or
-   * the program is closing.
+   * Aborts when nobody needs the result any more: the item was cancelled, its lease has ended, it
+   * was given back, or the program is closing.
    */
   readonly signal: AbortSignal;
   /** 1 for the first attempt. Above 1, an earlier attempt may have done a part of the work. */
   readonly attempt: number;
-  /** If this attempt fails and has saved nothing new, the item is dead: it has no attempt left. */
+  /**
+   * If this attempt fails and has saved nothing new, the item is dead: it has no attempt left. Once
+   * it has saved the failure of a step, it stays the last, whatever else it saves.
+   */
   readonly isLastAttempt: boolean;
   /** How often the item was failed with `holdKeyMs`. `attempt` does not count those. */
   readonly holds: number;
+  /** When the item was added. */
+  readonly createdAt: Date;
   /** The time of the item's schedule, or its `runAt`. It is the same in every attempt. */
   readonly scheduledAt: Date | undefined;
   /** Id of the item, as the producer knows it. */
@@ -71,9 +84,9 @@ export interface WorkContext {
   /** The value of the last `save` in any attempt, as it is after JSON. Undefined at first. */
   readonly cursor: unknown;
   /**
-   * Saves how far a loop has got, and resolves when the queue has it.
+   * Saves how far a loop has got, and resolves when the queue has it. A closing worker gives the
+   * item back after the save.
    * @param cursor any JSON value. With the results of all steps it may have 64 KiB.
-   * @throws {InterruptedError} if the attempt is over. A closing worker ends it after the save.
    * @example
    * new Capability("imports", async (_request, job) => {
    *   for (let page = Number(job.cursor ?? 0); page < 100; page += 1) {
@@ -86,12 +99,15 @@ export interface WorkContext {
   /**
    * Returns the saved result of this name, or calls `work` and saves its result. Either way the
    * value is as it is after JSON, so a `Date` is a string. Steps may run concurrently.
-   * @param name 1 to 64 printable ASCII characters. An attempt may use each name once.
+   * @param name any text of 1 to 256 bytes. An attempt may use each name once.
    * @param work runs at least once. Its `key` is the same each time, for other systems to detect a
    *   repeat. All results of an item may have 64 KiB. It must not await a sleep or a batch,
    *   because those wait for it.
-   * @throws {InterruptedError} if the attempt is over. An invalid name or result makes the item
-   *   dead. An error of `work` is thrown as it is.
+   * @throws {StepError} if `work` throws. If that ends the function, the original error decides
+   *   about the retry. If the function goes on to a step, sleep, save or batch, the failure is
+   *   saved, and `work` never runs again.
+   * @throws {InterruptedError} once, if the item was cancelled, or an invalid name or result has
+   *   made it dead.
    * @example
    * new Capability("welcome", async (mail: Mail, job) => {
    *   const receipt = await job.step("send", () => send(mail)); // A retry does not send it again.
@@ -100,27 +116,37 @@ export interface WorkContext {
    */
   readonly step: <Result>(
     name: string,
-    work: (key: string) => Result | Promise<Result>,
-  ) => Promise<Result>;
+    work: (key: string) => Result,
+  ) => Promise<AfterJson<Awaited<Result>>>;
   /**
    * Gives the item back until this time has passed. That frees the slot, and counts no attempt. The
    * function then runs again from its beginning, and this call returns at once.
    * @param name as for a step.
-   * @param durationMs 0 to 366 days, from the first call.
-   * @throws {InterruptedError} to end the attempt.
+   * @param until a duration in ms or a date, at most 366 days ahead. A time in the past is over.
+   *   Only the value of the first call counts.
    * @example
    * new Capability("reminders", async (mail: Mail, job) => {
    *   await job.sleep("one day", 24 * 3_600_000);
    *   await send(mail);
    * });
    */
-  readonly sleep: (name: string, durationMs: number) => Promise<void>;
+  readonly sleep: (name: string, until: number | Date) => Promise<void>;
+  /**
+   * Gives the item back like a sleep, but saves nothing, and never returns. Use it to poll.
+   * @param until a duration in ms or a date, at most 7 days ahead.
+   * @example
+   * new Capability("exports", async (url: string, job) => {
+   *   const { status } = await fetch(url, { method: "HEAD" });
+   *   if (status === 404) await job.snooze(10_000);
+   * });
+   */
+  readonly snooze: (until: number | Date) => Promise<never>;
   /**
    * Adds an item to a Demand for each request, exactly once, and returns their counts when all have
    * ended. Meanwhile this item sleeps. The Demand needs the durability Replicated or Postgres.
-   * @throws {InterruptedError} to end the attempt. A page that can never fit makes the item dead.
-   * @throws {RejectError} `BATCH_LOST` if the queue of the Demand has lost the batch.
-   * @throws {ItemError} for example `UNKNOWN_DEMAND`, which fails the attempt.
+   * A page that can never fit, or an array that changes before its last page, makes this item dead.
+   * @throws {StepError} like a step: with the code `BATCH_LOST` if the queue of the Demand has lost
+   *   the batch, with a refusal such as `UNKNOWN_DEMAND`, or if the source throws.
    * @example
    * new Capability("newsletters", async (addresses: string[], job) => {
    *   const counts = await job.batch("send", mails, addresses.map((to) => ({ to })));

@@ -15,7 +15,6 @@ import type {
 } from "./capability-options.ts";
 import { resolveGraceMs, type CloseOptions } from "../close-options.ts";
 import { captureContext } from "../async-context.ts";
-import { runBatch } from "./batch.ts";
 import { resolveProgramContract, withJsonName } from "./contract-options.ts";
 import { ignoredSettingsWarning, resolveSettings } from "./demand-options.ts";
 import { capabilitySettings } from "../../../resources/settings/index.ts";
@@ -23,11 +22,14 @@ import { checkFunction, checkOptions, type OptionTypes } from "../option-types.t
 import { currentProgram, type Hold } from "../program.ts";
 import { truncate } from "../error-chain.ts";
 import { SdkError } from "../sdk-error.ts";
-import { Steps, type StepsEnvironment } from "./steps.ts";
+import { runBatch } from "./steps/batch.ts";
+import { Execution } from "./steps/execution.ts";
+import { StepError } from "./steps/step-error.ts";
+import { type Failure, Steps, type StepsEnvironment } from "./steps/steps.ts";
 import { StuckAttempts } from "./stuck-attempts.ts";
 import { startSpan } from "./tracing.ts";
 import { capabilityKey, validatePayloadSize, type WorkBackend } from "./work-backend.ts";
-import { toApplicationError, RejectError, RetryableError } from "./work-error.ts";
+import { isInspectable, toApplicationError, RejectError, RetryableError } from "./work-error.ts";
 import { type Attempt, type Settlement, Worker } from "./worker.ts";
 
 const optionTypes: OptionTypes<CapabilityOptions<unknown, unknown>> = {
@@ -42,6 +44,10 @@ const optionTypes: OptionTypes<CapabilityOptions<unknown, unknown>> = {
 };
 
 const dayMs = 86_400_000;
+
+const forfeitedRetries =
+  " (There is no retry, because the function went on to a step, sleep, save or batch after this " +
+  "failure, which saved it. To keep the retries, notify outside of steps, or under isLastAttempt.)";
 
 const realTime: StepsEnvironment = { nowEpochMs: () => Date.now() };
 
@@ -59,6 +65,7 @@ export class Capability<Req = unknown, Res = unknown> {
   readonly #response: MessageCodec<Res>;
   /** Returns undefined for a kind that the program lacks. */
   readonly #functionOf: (kind: string | undefined) => CapabilityFunction<Req, Res> | undefined;
+  readonly #middleware: WorkerOptions<Req, Res>["middleware"];
   readonly #program = currentProgram();
   readonly #key: string;
   readonly #hold: Hold<WorkBackend>;
@@ -93,7 +100,8 @@ export class Capability<Req = unknown, Res = unknown> {
     const contract = resolveProgramContract(options);
     const { middleware, exitWhenStuckMs, concurrency, maxDemands } = options;
     checkOptions("new Capability", options, optionTypes);
-    this.#functionOf = functionsByKind(work, middleware);
+    this.#functionOf = functionsByKind(work);
+    this.#middleware = middleware;
     if (middleware !== undefined) checkFunction("middleware", middleware);
     if (exitWhenStuckMs !== undefined && !(exitWhenStuckMs >= 0 && exitWhenStuckMs <= dayMs)) {
       const message = `exitWhenStuckMs is ${exitWhenStuckMs}. It must be from 0 to ${dayMs}.`;
@@ -182,29 +190,22 @@ export class Capability<Req = unknown, Res = unknown> {
     try {
       item = this.#request.fromBinary(attempt.item.request);
     } catch (error) {
-      return this.#failed(attempt, this.#unreadable(error));
+      return this.#failed(attempt, { error: this.#unreadable(error) });
     }
+    const execution = new Execution(attempt);
     let steps: Steps | undefined;
-    let isRunning = true;
-    const stepsOf = (): Steps => {
-      if (steps !== undefined) return steps;
-      steps = new Steps(attempt, this.#program.testMode ?? realTime);
-      // A call that the function has left behind must not begin anything.
-      if (!isRunning) void steps.finish(false);
-      return steps;
-    };
-    try {
-      const result = await work(item, contextOf(attempt, stepsOf));
-      isRunning = false;
-      const decided = steps && (await steps.finish(false));
-      return decided ?? { case: "complete", value: this.#encode(attempt, result) };
-    } catch (error) {
-      const decided = isRunning ? steps && (await steps.finish(true, error)) : undefined;
-      isRunning = false;
-      return (
-        decided ?? this.#failed(attempt, isInspectable(error) ? error : new Error("(no text)"))
-      );
-    }
+    const stepsOf = () =>
+      (steps ??= new Steps(attempt, execution, this.#program.testMode ?? realTime));
+    const [context, middleware] = [contextOf(attempt, stepsOf), this.#middleware];
+    const ending = await execution.run<MessageInput<Res>>(
+      () => work(item, context),
+      middleware && ((next) => middleware(item, context, next)),
+    );
+    const isPlain = steps === undefined && ending.type === "returned";
+    const conclusion = isPlain ? ending : await stepsOf().conclude(ending);
+    if (conclusion.type === "returned") return this.#complete(attempt, conclusion.result);
+    if (conclusion.type === "mistake") return this.#giveUp(attempt, conclusion.error);
+    return conclusion.type === "thrown" ? this.#failed(attempt, conclusion) : conclusion.settlement;
   }
 
   #unknownKind(kind = ""): Settlement {
@@ -219,25 +220,30 @@ export class Capability<Req = unknown, Res = unknown> {
     return { case: "unknownKind", value: true };
   }
 
-  /** @throws {RejectError} because another attempt would repeat the work, and fail alike. */
-  #encode({ item }: Attempt, result: MessageInput<Res>): Uint8Array {
+  /** An invalid result is final, because another attempt would repeat the work, and fail alike. */
+  #complete(attempt: Attempt, result: MessageInput<Res>): Settlement {
     let code = "INVALID_PAYLOAD";
     let problem: string | undefined;
     try {
       const bytes = this.#response.toBinary(this.#response.create(result));
       problem = validatePayloadSize(bytes);
-      if (problem === undefined) return bytes;
+      if (problem === undefined) return { case: "complete", value: bytes };
       code = "PAYLOAD_TOO_LARGE";
     } catch (error) {
       problem =
         `The result is not a valid ${this.#response.typeName}: ` +
         `${toApplicationError(error).message}. Return a value that the contract can encode.`;
     }
-    const message = `Item ${item.ticket} of the Capability ${this.name} is given up. ${problem}`;
+    return this.#giveUp(attempt, new RejectError(code, problem));
+  }
+
+  /** The program has made a mistake that no retry could repair. */
+  #giveUp(attempt: Attempt, error: RejectError): Settlement {
+    const subject = `Item ${attempt.item.ticket} of the Capability ${this.name}`;
+    const message = `${subject} is given up. ${error.message}`;
     this.#program.warn({ code: "ATTEMPT_FAILED", message });
-    const rejection = new RejectError(code, problem);
-    this.#program.testMode?.reportError(rejection);
-    throw rejection;
+    this.#program.testMode?.reportError(error);
+    return this.#failed(attempt, { error });
   }
 
   /** The item was validated when it was added, so this program is at fault. Others may read it. */
@@ -253,21 +259,29 @@ export class Capability<Req = unknown, Res = unknown> {
     return new RetryableError("CONTRACT_MISMATCH", message);
   }
 
-  #failed(attempt: Attempt, thrown: unknown): Settlement {
+  #failed(attempt: Attempt, failure: Omit<Failure, "type">): Settlement {
+    const { step, finalBy } = failure;
+    const thrown = isInspectable(failure.error) ? failure.error : new Error("(no text)");
+    const savedName = thrown instanceof StepError && finalBy !== undefined ? thrown.name : "";
+    const isRejection = thrown instanceof RejectError || savedName === "RejectError";
+    const note = finalBy === "savedFailure" && !isRejection ? forfeitedRetries : "";
     const error: ApplicationError = {
       $typeName: "spillway.app.v1.ApplicationError",
-      ...toApplicationError(thrown),
+      ...toApplicationError(thrown, note),
+      step,
     };
-    if (thrown instanceof RejectError) return { case: "reject", value: error };
-    const isExpected = thrown instanceof RetryableError;
+    const asked = thrown instanceof RetryableError ? thrown : undefined;
+    const isExpected = isRejection || asked !== undefined || savedName === "RetryableError";
     if (!isExpected && !attempt.isAborted) {
       const { ticket, attempt: number } = attempt.item;
       const message = `Attempt ${number} at item ${ticket} of the Capability ${this.name} failed.`;
-      this.#program.warn({ code: "ATTEMPT_FAILED", message, cause: thrown });
+      this.#program.warn({ code: "ATTEMPT_FAILED", message: message + note, cause: thrown });
       this.#program.testMode?.reportError(thrown);
     }
-    const delayMs = isExpected ? clampToUint32(thrown.delayMs) : undefined;
-    const holdKeyMs = isExpected ? clampToUint32(thrown.holdKeyMs) : undefined;
+    const [delayMs, holdKeyMs] = [clampToUint32(asked?.delayMs), clampToUint32(asked?.holdKeyMs)];
+    // A hold is not counted as an attempt, so even the last one goes on.
+    const isFinal = finalBy === "lastAttempt" ? holdKeyMs === undefined : finalBy !== undefined;
+    if (isRejection || isFinal) return { case: "reject", value: { ...error, retryable: false } };
     const value = { $typeName: "spillway.app.v1.Fail", error, delayMs, holdKeyMs } as const;
     return { case: "fail", value };
   }
@@ -276,13 +290,10 @@ export class Capability<Req = unknown, Res = unknown> {
 /** @throws {SdkError} `INVALID_OPTION`. */
 function functionsByKind<Req, Res>(
   work: CapabilityFunction<Req, Res> | object,
-  middleware: WorkerOptions<Req, Res>["middleware"],
 ): (kind: string | undefined) => CapabilityFunction<Req, Res> | undefined {
   const wrap = (name: string, given: unknown): CapabilityFunction<Req, Res> => {
     checkFunction<CapabilityFunction<Req, Res>>(name, given);
-    const own = given === work ? given : given.bind(work);
-    if (middleware === undefined) return own;
-    return (item, context) => middleware(item, context, async () => own(item, context));
+    return given === work ? given : given.bind(work);
   };
   if (typeof work !== "object" || work === null) {
     const forAll = wrap("The second argument", work);
@@ -305,7 +316,9 @@ function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
     ticket,
     attempt: number,
     isLastAttempt,
+    checkpoint,
     holds,
+    createdEpochMs = NaN,
     scheduledEpochMs,
     deadlineMs,
     traceparent,
@@ -315,8 +328,9 @@ function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
       return attempt.signal;
     },
     attempt: number,
-    isLastAttempt,
+    isLastAttempt: checkpoint === undefined ? isLastAttempt : stepsOf().isLastAttempt,
     holds,
+    createdAt: new Date(createdEpochMs),
     scheduledAt: scheduledEpochMs === undefined ? undefined : new Date(Number(scheduledEpochMs)),
     ticket,
     deadlineMs,
@@ -330,20 +344,11 @@ function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
     },
     save: (cursor) => stepsOf().save(cursor),
     step: (name, work) => stepsOf().step(name, work),
-    sleep: (name, durationMs) => stepsOf().sleep(name, durationMs),
+    sleep: (name, until) => stepsOf().sleep(name, until),
+    snooze: (until) => stepsOf().snooze(until),
     batch: (name: string, demand: object, source: unknown, options: unknown = {}) =>
       runBatch(stepsOf(), { name, demand, source, options }),
   };
-}
-
-/** `instanceof` throws for a revoked proxy. */
-function isInspectable(thrown: unknown): boolean {
-  try {
-    void (thrown instanceof Error);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 function errorCodeOf(settlement: Settlement): string | undefined {

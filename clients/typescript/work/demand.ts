@@ -27,7 +27,7 @@ import {
   type RedriveOptions,
   type RedriveResult,
 } from "./admin.ts";
-import type { Children } from "./batch.ts";
+import type { Children } from "./steps/batch.ts";
 import { type Caller, refusalOf, refused, refuseTicket } from "./calls.ts";
 import { resolveProgramContract, withJsonName } from "./contract-options.ts";
 import {

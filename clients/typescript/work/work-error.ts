@@ -88,8 +88,9 @@ export class RetryableError extends Error {
 }
 
 /**
- * `step`, `sleep`, `batch` and `save` throw this when the attempt is over, for example because its
- * item sleeps. It is no failure, and catching it changes nothing: let it pass, and do not log it.
+ * The attempt is over, for example because its item sleeps. A middleware gets this from `next()`.
+ * The function gets it once, and only after a cancellation or a mistake that makes the item dead.
+ * It is no failure, and catching it changes nothing: let it pass, and do not log it.
  */
 export class InterruptedError extends Error {
   override readonly name = "InterruptedError";
@@ -105,13 +106,14 @@ const errorLimits = { code: 64, message: 4_096, detailsBytes: 16_384, detailsDep
 /**
  * Converts a thrown value to the error that is sent to the queue, truncated to the limits. Only the
  * stack has the causes of a RejectError, because programs show its message to their users.
+ * @param note follows the message.
  */
-export function toApplicationError(thrown: unknown): ApplicationErrorInfo {
+export function toApplicationError(thrown: unknown, note = ""): ApplicationErrorInfo {
   const isRejection = thrown instanceof RejectError;
   const known = isRejection || thrown instanceof RetryableError;
   const details = known ? encodeDetails(thrown.details) : { text: "", note: "" };
   const chain = errorChain(thrown);
-  const end = details.note + (isRejection ? "" : formatCauses(chain));
+  const end = note + details.note + (isRejection ? "" : formatCauses(chain));
   return {
     code: truncate(known ? thrown.code : codeOfChain(chain), errorLimits.code),
     message: truncate(chain[0].message, errorLimits.message - end.length) + end,
@@ -119,6 +121,16 @@ export function toApplicationError(thrown: unknown): ApplicationErrorInfo {
     details: details.text,
     stack: formatStacks(chain),
   };
+}
+
+/** `instanceof` throws for a revoked proxy. */
+export function isInspectable(thrown: unknown): boolean {
+  try {
+    void (thrown instanceof Error);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Serializes details as JSON. If they cannot be sent, `note` says why, for the message. */

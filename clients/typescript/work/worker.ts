@@ -1,8 +1,8 @@
 /**
  * A program's side of the stream `Work` (work.proto).
  *
- * Each free slot is one unit of credit. An attempt fills its slot until its function has returned,
- * also if its stream has ended meanwhile, so never more than `concurrency` functions run.
+ * Each free slot is one unit of credit. An attempt fills its slot until its function has ended or
+ * is suspended, also if its stream has ended, so never more than `concurrency` functions run.
  */
 import type {
   Item,
@@ -32,12 +32,18 @@ export class Attempt {
   readonly item: Item;
   /** Its worker is closing, so it should give the item back at its next step. */
   isClosing = false;
+  /** Its lease has ended. */
+  isAborted = false;
+  /** Its lease has ended because the item was cancelled or has expired. */
+  isWithdrawn = false;
+  onAbort: (() => void) | undefined;
   /** Gets the response to the save in flight. */
   onSaved: ((refusal: Refusal | undefined) => void) | undefined;
   /** Undefined once the attempt is settled, or its stream has ended. */
   #stream: ClientStream<WorkCommand> | undefined;
   /** Created lazily, because most functions never read their signal. */
   #abort: AbortController | undefined;
+  #reportedStep = "";
 
   constructor(item: Item, stream: ClientStream<WorkCommand> | undefined) {
     this.item = item;
@@ -49,13 +55,16 @@ export class Attempt {
     return (this.#abort ??= new AbortController()).signal;
   }
 
-  get isAborted(): boolean {
-    return this.#abort?.signal.aborted === true;
+  /** The lease has ended. */
+  abort(reason: string): void {
+    this.isAborted = true;
+    this.abortSignal(reason);
+    this.onSaved?.(leaseEnded);
+    this.onAbort?.();
   }
 
-  abort(reason: string): void {
+  abortSignal(reason: string): void {
     (this.#abort ??= new AbortController()).abort(new DOMException(reason, "AbortError"));
-    this.onSaved?.(leaseEnded);
   }
 
   /** Resolves when the queue has the checkpoint, or to the refusal. Await it before the next. */
@@ -76,6 +85,15 @@ export class Attempt {
     await this.#stream?.flushed();
   }
 
+  /** Tells the queue which step runs, for the console. */
+  reportStep(step = ""): void {
+    if (step === this.#reportedStep || this.isAborted) return;
+    this.#reportedStep = step;
+    const { delivery } = this.item;
+    const value = { $typeName: "spillway.app.v1.Heartbeat", delivery, step } as const;
+    this.#stream?.send(command({ case: "heartbeat", value }));
+  }
+
   /** Only the first call has an effect. */
   settle(kind: Settlement): void {
     const value = {
@@ -83,8 +101,8 @@ export class Attempt {
       delivery: this.item.delivery,
       kind,
     } as const;
-    // An error has at most 24,640 characters, of up to 3 bytes each.
-    const payloadBytes = kind.case === "complete" ? kind.value.length : 73_920;
+    // An error has at most 24,896 characters, of up to 3 bytes each.
+    const payloadBytes = kind.case === "complete" ? kind.value.length : 74_688;
     this.#stream?.send(command({ case: "settle", value }), payloadBytes);
     this.#stream = undefined;
   }
@@ -176,9 +194,12 @@ export class Worker {
         this.#credit -= 1;
         void this.#run(new Attempt(kind.value, this.#reconnector.stream));
         break;
-      case "cancellation":
-        this.#abort(this.#attempts.get(kind.value.delivery), kind.value.reason);
+      case "cancellation": {
+        const attempt = this.#attempts.get(kind.value.delivery);
+        if (attempt !== undefined) attempt.isWithdrawn = kind.value.isWithdrawn === true;
+        this.#abort(attempt, kind.value.reason);
         break;
+      }
       case "saved":
         this.#attempts.get(kind.value.delivery)?.onSaved?.(kind.value.refusal);
         break;

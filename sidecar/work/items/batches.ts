@@ -4,7 +4,7 @@
  * **Problem.** The usual design decrements a counter at each child's end, and wakes the parent at
  * zero. An event that is lost leaves the parent asleep, and one that is repeated wakes it early.
  * Here no queue calls another, and no event wakes anybody. The parent is an ordinary item that
- * looks, sleeps and looks again (clients/typescript/work/batch.ts).
+ * looks, sleeps and looks again (clients/typescript/work/steps/batch.ts).
  *
  * **The record** of a batch is in its children's queue. It has the number of pages, the cursor of
  * the next one, whether the batch is sealed, and how its items have ended. It changes in the tick

@@ -6,8 +6,31 @@ const powerCutTest = "test/unit/sidecar/work/log/write-ahead-log.power-cut.test.
 const logDamageTest = "test/unit/sidecar/work/log/write-ahead-log.damage.test.ts";
 const flushedFile = "sidecar/sessions/store/flushed-file.ts";
 const flushTest = "test/unit/sidecar/sessions/store/flushed-file.power-cut.test.ts";
+const execution = "clients/typescript/work/steps/execution.ts";
+const replayTest = "test/unit/clients/typescript/work/steps/execution.replay.test.ts";
 
 export const mutations: readonly SourceBreak[] = [
+  {
+    name: "catch-sees-suspensions",
+    checker: replayTest,
+    file: execution,
+    from: "else void this.#interrupted();",
+    to: "else throw await this.#interrupted();",
+  },
+  {
+    name: "failures-of-steps-are-not-saved",
+    checker: replayTest,
+    file: execution,
+    from: "failure.save()",
+    to: "failure",
+  },
+  {
+    name: "suspension-forgets-a-pending-failure",
+    checker: replayTest,
+    file: execution,
+    from: "scope === undefined || this.isSnoozed",
+    to: "true",
+  },
   {
     name: "commit-does-not-sync",
     checker: powerCutTest,

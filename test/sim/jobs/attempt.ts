@@ -1,7 +1,8 @@
 /**
- * A model of what a client does in one attempt (clients/typescript/work/batch.ts). The real one is
- * asynchronous, and a simulation is not. This one is worse than it in two ways: its pages differ
- * from attempt to attempt, and it goes on after its lease has ended, as a frozen process would.
+ * A model of what a client does in one attempt (clients/typescript/work/steps/batch.ts). The real
+ * one is asynchronous, and a simulation is not. This one is worse than it in two ways: its pages
+ * differ from attempt to attempt, and it goes on after its lease has ended, as a frozen process
+ * would.
  */
 import { create } from "@bufbuild/protobuf";
 import {

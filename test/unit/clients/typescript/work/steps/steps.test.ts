@@ -1,49 +1,11 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { describe, expect, test } from "vitest";
-import {
-  Capability,
-  InterruptedError,
-  RejectError,
-  RetryableError,
-  type WorkContext,
-  type WorkerOptions,
-} from "../../../../../clients/typescript/index.ts";
-import { type FakeCapabilityEndpoint, FakeHost } from "../../../../support/fake-work-backend.ts";
-import { testApp } from "../../../../support/test-app.ts";
+import { describe, expect, expectTypeOf, test } from "vitest";
+import { RejectError, type WorkContext } from "../../../../../../clients/typescript/index.ts";
+import { deliver, type Job, later, start } from "../../../../../support/step-jobs.ts";
+import { testApp } from "../../../../../support/test-app.ts";
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 
-type Job = (job: WorkContext) => unknown;
-
-/** Adds one item to the real engine, and runs what is due. */
-async function start(work: Job, options: WorkerOptions<unknown, unknown> = {}, maxAttempts = 3) {
-  const app = await testApp();
-  const jobs = app.demand("jobs");
-  const deliveries: number[] = [];
-  app.worker("jobs", (_request, job) => (deliveries.push(app.elapsedMs()), work(job)), options);
-  const { id } = await jobs.add(null, { maxAttempts });
-  await app.environment.runDue();
-  return { ...app, jobs, id, deliveries, status: () => jobs.lookup(id) };
-}
-
-/** Delivers one item through a stream whose responses the test sends. */
-async function deliver(work: Job, checkpoint?: string) {
-  const host = new FakeHost();
-  const capability = host.run(() => new Capability("jobs", (_request, job) => work(job)));
-  const link = host.capabilityEndpoints[0] as FakeCapabilityEndpoint;
-  const fields = checkpoint === undefined ? {} : { checkpoint: Buffer.from(checkpoint) };
-  const delivery = await link.deliver(Buffer.from("null"), fields);
-  const quiet = async () => void (await nextTurn(), await nextTurn(), await nextTurn());
-  await quiet();
-  const confirm = (refusal?: { code: string; retryAfterMs?: number }) => {
-    link.send({ case: "saved", value: { delivery, refusal } });
-    return quiet();
-  };
-  const saves = () => link.saves.map((it) => JSON.parse(Buffer.from(it.checkpoint).toString()));
-  return { host, capability, link, delivery, quiet, confirm, saves };
-}
-
-const later = () => new RetryableError("NOT_YET", "Try again.", { delayMs: 1_000 });
 const resultOf = (result: unknown) => ({ state: "done", outcome: { result } });
 
 describe("a step", () => {
@@ -60,6 +22,60 @@ describe("a step", () => {
     const made = { at: "1970-01-01T00:00:00.000Z", list: [1] };
     expect(seen).toEqual([made, undefined, made, undefined]);
     expect(keys).toEqual([`${id}.0.make`]);
+  });
+
+  test("has the type of its result after JSON", async () => {
+    type Json = string | null | Json[] | { [key: string]: Json };
+    type Row = { at: Date; ids: Set<number>; pair: [Date, undefined]; note?: Date[]; save(): void };
+    type Saved = { at: string; ids: object; pair: [string, null]; note?: string[] };
+    await start(async ({ step }) => {
+      expectTypeOf(await step("a", async () => ({}) as Row)).toEqualTypeOf<Saved>();
+      expectTypeOf(await step("b", () => null as Json)).toExtend<Json>();
+      expectTypeOf(await step("c", (): unknown => null)).toBeUnknown();
+      expectTypeOf(step("d", async () => {})).toEqualTypeOf<Promise<void>>();
+    });
+  });
+
+  test("may have any name, and each key is its own and survives an HTTP header", async () => {
+    const names = [
+      "upload Müller.pdf",
+      "a",
+      "a ",
+      "a\r\nb",
+      "é".repeat(128),
+      "n".repeat(256),
+      "\ud83d",
+    ];
+    const keys: string[] = [];
+    const { environment, status } = await start(async ({ step, sleep }) => {
+      for (const name of names) await step(name, (key) => keys.push(key));
+      await sleep("😴", 1);
+    });
+    await environment.advance(1);
+    expect([(await status())?.state, keys.length]).toEqual(["done", names.length]);
+    expect([...new Set(keys)].map((key) => new Headers({ key }).get("key"))).toEqual(keys);
+    for (const key of keys) expect(key).toMatch(/^[ -~]{1,255}$/);
+  });
+
+  test("is reported while it runs, and saved with its duration", async () => {
+    const [begin, first] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const { link, quiet } = await deliver(async ({ step }) => {
+      await begin.promise;
+      await Promise.all([
+        step("a", () => first.promise),
+        step("b", () => first.promise.then(() => nextTurn())),
+      ]);
+    });
+    const reported: unknown[] = [];
+    link.onCommand = (kind) => kind.case === "heartbeat" && reported.push(kind.value.step);
+    begin.resolve();
+    await quiet();
+    expect(reported).toEqual(["a"]);
+    first.resolve();
+    await quiet();
+    expect(reported).toEqual(["a", "b", ""]);
+    const { steps } = JSON.parse(String(link.saves[0]?.checkpoint));
+    expect(steps).toEqual([{ name: "a", durationMs: expect.any(Number) }]);
   });
 
   test("is found by its name, so a release may add and reorder steps", async () => {
@@ -142,13 +158,14 @@ describe("a mistake makes the item dead at once, although the program catches it
   const one = () => 1;
   test.each<[string, Job, string?]>([
     ["an empty name", ({ step }) => step("", one)],
-    ["a long name", ({ sleep }) => sleep("n".repeat(65), 1)],
-    ["a name that is not ASCII", ({ step }) => step("é", one)],
+    ["a long name", ({ sleep }) => sleep("é".repeat(129), 1)],
     ["a name that is used twice", ({ step }) => Promise.all([step("a", one), step("a", one)])],
     ["a bigint as a result", ({ step }) => step("a", () => 1n)],
     ["a function as a cursor", ({ save }) => save(one)],
     ["a sleep in a step", ({ step, sleep }) => step("a", () => sleep("b", 1))],
-    ["a negative sleep", ({ sleep }) => sleep("a", -1)],
+    ["a snooze in a step", ({ step, snooze }) => step("a", () => snooze(1))],
+    ["a snooze of 8 days", ({ snooze }) => snooze(8 * dayMs)],
+    ["an invalid date", ({ sleep }) => sleep("a", new Date("soon"))],
     ["a sleep of NaN", ({ sleep }) => sleep("a", NaN)],
     ["a sleep of 367 days", ({ sleep }) => sleep("a", 367 * dayMs)],
     ["a large result", ({ step }) => step("a", () => "é".repeat(32_768)), "PAYLOAD_TOO_LARGE"],
@@ -158,7 +175,14 @@ describe("a mistake makes the item dead at once, although the program catches it
       return "ignored";
     });
     expect(await status()).toMatchObject({ state: "dead", outcome: { error: { code } } });
-    expect(warnings).toEqual([]);
+    expect(warnings).toEqual(["ATTEMPT_FAILED"]);
+  });
+
+  test("and it fails a test", async () => {
+    const { environment, demand, worker } = await testApp();
+    worker("jobs", (_request, job) => job.sleep("a", NaN).catch(one));
+    await demand("jobs").add(null);
+    await expect(environment.runDue()).rejects.toMatchObject({ code: "INVALID_STEP" });
   });
 
   test.each([
@@ -218,21 +242,19 @@ describe("a sleep", () => {
     expect(link.settled).toMatchObject([{ case: "sleep", value: { hasOnlyLooked: true } }]);
   });
 
-  test("is undone neither by a catch nor by a middleware", async () => {
-    const [caught, ran]: [unknown[], number[]] = [[], []];
-    const work: Job = async ({ sleep, step }) => {
-      await sleep("wait", hourMs).catch((error) => caught.push(error));
-      await step("after", () => ran.push(1)).catch((error) => caught.push(error));
-      if (caught.length > 0 && ran.length === 0) throw new Error("This is ignored.");
-      return "late";
-    };
-    const app = await start(work, {
-      middleware: (_item, _job, next) => next().catch(() => "early"),
+  test("takes a date, and a time in the past is over", async () => {
+    const { environment, demand, worker, elapsedMs } = await testApp();
+    const ended: number[] = [];
+    worker("jobs", async (_request, { sleep, createdAt }) => {
+      await sleep("past", new Date(0));
+      await sleep("negative", -1);
+      await sleep("remaining", minuteMs - elapsedMs());
+      await sleep("date", new Date(createdAt.getTime() + hourMs));
+      ended.push(elapsedMs());
     });
-    expect(caught).toEqual([expect.any(InterruptedError), caught[0]]);
-    expect([(await app.status())?.state, ran]).toEqual(["delayed", []]);
-    await app.environment.advance(hourMs);
-    expect(await app.status()).toMatchObject(resultOf("late"));
+    await demand("jobs").add(null);
+    await environment.advance(2 * hourMs);
+    expect(ended).toEqual([hourMs]);
   });
 
   test("counts although the program has not awaited it, and no rejection is unhandled", async () => {
@@ -264,29 +286,27 @@ describe("a sleep", () => {
     );
     expect(await status()).toMatchObject({ state: "delayed", failedAttempts: 1 });
   });
+});
 
-  test("does not hide it if the function cleans up until the sleep has interrupted", async () => {
-    const { status } = await start(async ({ sleep, step }) => {
-      const wait = sleep("wait", hourMs);
-      try {
-        await Promise.all([wait, step("fail", () => Promise.reject(new RejectError("NO", "No.")))]);
-      } finally {
-        await Promise.allSettled([wait]);
-      }
-    });
-    expect(await status()).toMatchObject({ state: "dead", outcome: { error: { code: "NO" } } });
+describe("a snooze", () => {
+  test("polls 700 times with one attempt, and repeats no step", async () => {
+    let [starts, polls] = [0, 0];
+    const work: Job = async ({ step, snooze }) => {
+      await step("start", () => (starts += 1));
+      if ((polls += 1) <= 700) await snooze(10);
+    };
+    const { environment, status, deliveries } = await start(work, {}, 1);
+    await environment.advance(7_000);
+    expect([starts, deliveries.at(-1)]).toEqual([1, 7_000]);
+    expect(await status()).toMatchObject({ state: "done", attempts: 1 });
   });
 
-  test("is undone by no other error, and follows a failure that was caught", async () => {
-    const works: Job[] = [
-      ({ sleep }) => sleep("wait", hourMs).catch(() => Promise.reject(later())),
-      ({ sleep, step }) =>
-        step("fail", () => Promise.reject(later())).catch(() => sleep("wait", hourMs)),
-    ];
-    for (const work of works) {
-      const { status } = await start(work);
-      expect(await status()).toMatchObject({ state: "delayed", failedAttempts: 0 });
-    }
+  test("saves nothing, not even a failure that was caught, and uses its token", async () => {
+    const { link } = await deliver(({ step, snooze }) =>
+      step("a", () => Promise.reject(later())).catch(() => snooze(-1)),
+    );
+    const value = { delayMs: 0, hasOnlyLooked: false };
+    expect([link.saves, link.settled]).toMatchObject([[], [{ case: "sleep", value }]]);
   });
 });
 
@@ -316,21 +336,9 @@ describe("saves", () => {
     const { link, confirm } = await deliver((it) => void (job = it).save(1));
     expect(link.settled).toEqual([]);
     await confirm();
-    await expect(job?.save(2)).rejects.toThrow(InterruptedError);
+    void job?.save(2);
+    await confirm();
     expect([link.settled.length, link.saves.length]).toEqual([1, 1]);
-  });
-
-  test.each([
-    ["QUEUE_FULL", { case: "sleep", value: { delayMs: 5_000 } }],
-    ["STALE_LEASE", { case: "release" }],
-  ])("end the attempt without a failure if they get %s", async (code, settlement) => {
-    const ran: string[] = [];
-    const { link, confirm, host } = await deliver(async ({ step }) => {
-      await step("a", () => ran.push("a")).catch(() => undefined);
-      await step("b", () => ran.push("b"));
-    });
-    await confirm({ code, retryAfterMs: 5_000 });
-    expect([link.settled, ran, host.warnings]).toMatchObject([[settlement], ["a"], []]);
   });
 
   test("of running steps come before a failure, which waits for no sleep", async () => {
@@ -349,26 +357,6 @@ describe("saves", () => {
     await confirm();
     expect(saves()).toEqual([{ steps: [rest, { name: "slow", result: 1 }] }]);
     expect(link.settled).toMatchObject([{ case: "fail" }]);
-  });
-
-  test("do not outlast their stream, and the slot is free again", async () => {
-    const errors: unknown[] = [];
-    const { link, quiet } = await deliver(({ save }) => save(1).catch((it) => errors.push(it)));
-    link.disconnect();
-    await quiet();
-    expect(errors).toEqual([expect.any(InterruptedError)]);
-  });
-
-  test("stop at a cancellation, and no further step starts", async () => {
-    const [ran, pause] = [[] as string[], Promise.withResolvers<void>()];
-    const { link, delivery, quiet } = await deliver(async ({ step }) => {
-      await pause.promise;
-      await step("a", () => ran.push("a"));
-    });
-    link.send({ case: "cancellation", value: { delivery, reason: "Cancelled." } });
-    pause.resolve();
-    await quiet();
-    expect([link.settled, ran]).toMatchObject([[{ case: "release" }], []]);
   });
 });
 

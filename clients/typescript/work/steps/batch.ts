@@ -13,24 +13,30 @@
  *
  * Whenever it cannot go on, because children are open or their queue is full or away, it sleeps
  * for a tenth of the time since its last page. A record with fewer pages than the entry was lost.
+ *
+ * The cursor of an array is `INDEX:DIGEST`. An index into another array would skip or repeat
+ * requests, so the digest covers them all.
  */
-import type { Add, Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import { apiLimits } from "../../../sidecar/http/limits.ts";
-import { batchLimits, parseBatchId } from "../../../sidecar/work/core/batch-id.ts";
-import { pageBytes, validateBatchCall } from "../../../sidecar/work/queue/item-validation.ts";
-import { checkOptions } from "../option-types.ts";
-import type { BatchResult } from "./admin.ts";
-import { ItemError, type Refusal } from "./item-error.ts";
+import { createHash } from "node:crypto";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Add, Batch, BatchCall } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { apiLimits } from "../../../../sidecar/http/limits.ts";
+import { batchLimits, parseBatchId } from "../../../../sidecar/work/core/batch-id.ts";
+import { pageBytes, validateBatchCall } from "../../../../sidecar/work/queue/item-validation.ts";
+import { checkOptions } from "../../option-types.ts";
+import type { BatchResult } from "../admin.ts";
+import { ItemError, type Refusal } from "../item-error.ts";
 import {
   addMessage,
   type BatchItemOptions,
   type BatchSource,
   itemOptionTypes,
   validateAdd,
-} from "./item-options.ts";
-import { type BatchEntry, parse, type Steps } from "./steps.ts";
-import { startSpan } from "./tracing.ts";
-import { RejectError } from "./work-error.ts";
+} from "../item-options.ts";
+import { startSpan } from "../tracing.ts";
+import { RejectError } from "../work-error.ts";
+import { type BatchEntry, parse } from "./checkpoint.ts";
+import type { Steps } from "./steps.ts";
 
 /** The children's Demand, as a parent sees it. */
 export interface Children<Req> {
@@ -56,6 +62,8 @@ const waitMs = { least: 100, most: 60_000 } as const;
 
 /** A page of an array ends before it exceeds this. One item alone may be larger. */
 const arrayPageBytes = 4 * 1024 * 1024;
+
+const arrayCursor = /^(\d+):([0-9a-f]{16})$/;
 
 /** A batch that has not moved for this long tries smaller pages of its array in a full queue. */
 const stalledMs = 10_000;
@@ -86,13 +94,15 @@ interface Page {
 
 /** See `WorkContext.batch`. */
 export function runBatch(steps: Steps, given: BatchArguments): Promise<BatchResult> {
-  return steps.call(async () => {
-    const { name } = given;
-    const saved = steps.open<BatchResult>(name, "batch");
+  return steps.execution.call(async () => {
+    const { name, saved } = steps.open<BatchResult>(given.name, "batch");
     if (saved?.result !== undefined) return saved.result;
-    const { demand, ...rest } = given;
+    const { demand, source } = given;
     const plan: Record<keyof BatchPlan<unknown>, unknown> = {
-      ...rest,
+      name,
+      options: given.options,
+      // The program may change its array while the pages are added.
+      source: Array.isArray(source) ? source.slice() : source,
       children: Reflect.get(Object(demand), "asChildren"),
     };
     if (!isPlan(plan)) {
@@ -140,6 +150,7 @@ class Parent<Req> {
   #entry: BatchEntry;
   /** It is halved whenever `#needsSmallerPage` says so. */
   #arrayPageItems: number = batchLimits.pageItems;
+  #digest: string | undefined;
 
   constructor(steps: Steps, plan: BatchPlan<Req>, entry: BatchEntry) {
     this.#steps = steps;
@@ -148,6 +159,14 @@ class Parent<Req> {
   }
 
   async run(isNew: boolean): Promise<BatchResult> {
+    try {
+      return await this.#advance(isNew);
+    } catch (error) {
+      throw this.#steps.fail({ name: this.#plan.name, batch: this.#entry }, error);
+    }
+  }
+
+  async #advance(isNew: boolean): Promise<BatchResult> {
     const { name, children } = this.#plan;
     if (isNew) this.#steps.beginWork();
     const response = await children.call(this.#call(), []);
@@ -178,7 +197,7 @@ class Parent<Req> {
     let errorCode: string | undefined = "_OTHER";
     let response: Batch | Refusal;
     try {
-      if (typeof source !== "function") this.#fillFromArray(page, source, cursor);
+      if (typeof source !== "function") await this.#fillFromArray(page, source, cursor);
       for (const request of read?.requests ?? []) this.#append(page, request);
       response = await this.#send(before, page);
       // The page is not read again, or a slow source might never be in time for its fence.
@@ -216,7 +235,8 @@ class Parent<Req> {
   async #read(source: Exclude<BatchSource<Req, never>, readonly Req[]>, cursor?: string) {
     const steps = this.#steps;
     const subject = `The source of the batch "${this.#plan.name}"`;
-    const page = await steps.enclose(() =>
+    if (arrayCursor.test(cursor ?? "")) throw this.#begunWith("an array");
+    const page = await steps.execution.enclose(() =>
       source(cursor === undefined ? undefined : parse<never>(cursor)),
     );
     if (!Array.isArray(page?.requests)) {
@@ -233,12 +253,8 @@ class Parent<Req> {
     return { requests, next };
   }
 
-  #fillFromArray(page: Page, requests: readonly Req[], cursor = "0"): void {
-    if (!/^\d+$/.test(cursor)) {
-      const { name } = this.#plan;
-      throw this.#steps.reject(`The batch "${name}" was begun with a function. Use another name.`);
-    }
-    const first = Number(cursor);
+  async #fillFromArray(page: Page, requests: readonly Req[], cursor?: string): Promise<void> {
+    const first = cursor === undefined ? 0 : await this.#indexOf(cursor, requests);
     let sizeBytes = 0;
     for (const request of requests.slice(first, first + this.#arrayPageItems)) {
       sizeBytes += pageBytes([this.#append(page, request)]);
@@ -247,15 +263,49 @@ class Parent<Req> {
       break;
     }
     const end = first + page.items.length;
-    if (end < requests.length) page.next = String(end);
+    if (end < requests.length) page.next = `${end}:${await this.#digestOf(requests)}`;
+  }
+
+  async #indexOf(cursor: string, requests: readonly Req[]): Promise<number> {
+    const [, index, digest] = arrayCursor.exec(cursor) ?? [];
+    if (digest === undefined) throw this.#begunWith("a function");
+    if (digest === (await this.#digestOf(requests))) return Number(index);
+    throw this.#steps.reject(
+      `The array of the batch "${this.#plan.name}" has changed after ${index} of its requests ` +
+        "were added, so others would be skipped or repeated. Pass the same array in every " +
+        "attempt, or a function that reads the page after a cursor. Then redrive with restart.",
+    );
+  }
+
+  async #digestOf(requests: readonly Req[]): Promise<string> {
+    if (this.#digest !== undefined) return this.#digest;
+    const [hash, length] = [createHash("sha256"), Buffer.alloc(4)];
+    for (const [index, request] of requests.entries()) {
+      // A long array must not block the worker's other items.
+      if (index > 0 && index % batchLimits.pageItems === 0) await nextTurn();
+      const bytes = this.#encode(request);
+      length.writeUInt32BE(bytes.length);
+      hash.update(length).update(bytes);
+    }
+    return (this.#digest = hash.digest("hex").slice(0, 16));
+  }
+
+  #begunWith(source: string): Error {
+    const { name } = this.#plan;
+    return this.#steps.reject(`The batch "${name}" was begun with ${source}. Use another name.`);
+  }
+
+  #encode(request: Req): Uint8Array {
+    const bytes = this.#plan.children.encode(request);
+    if ("code" in bytes) throw this.#errorOf(bytes);
+    return bytes;
   }
 
   #append(page: Page, request: Req): Add {
-    const { children, options: given } = this.#plan;
+    const { options: given } = this.#plan;
     const options = typeof given === "function" ? given(request) : given;
     if (options !== given) checkOptions("batch", options, itemOptionTypes);
-    const bytes = children.encode(request);
-    if ("code" in bytes) throw this.#errorOf(bytes);
+    const bytes = this.#encode(request);
     const refusal = validateAdd(bytes, options);
     if (refusal !== undefined) throw this.#errorOf(refusal);
     const add = addMessage(bytes, options);
@@ -299,7 +349,7 @@ class Parent<Req> {
     const nowEpochMs = this.#steps.nowEpochMs();
     const tenthMs = (nowEpochMs - this.#entry.movedEpochMs) / 10;
     const delayMs = Math.min(Math.max(tenthMs, waitMs.least), waitMs.most);
-    return this.#steps.waitUntil(nowEpochMs + delayMs);
+    return this.#steps.execution.waitUntil(nowEpochMs + delayMs);
   }
 
   #update(change: Partial<BatchEntry>): Promise<void> {

@@ -8,18 +8,21 @@ import {
   type BatchSource,
   RejectError,
   type WorkContext,
-} from "../../../../../clients/typescript/index.ts";
-import type { TestOptions } from "../../../../../clients/typescript/testing/index.ts";
-import { runBatch } from "../../../../../clients/typescript/work/batch.ts";
-import type { Refusal } from "../../../../../clients/typescript/work/item-error.ts";
-import { Steps } from "../../../../../clients/typescript/work/steps.ts";
+} from "../../../../../../clients/typescript/index.ts";
+import type { TestOptions } from "../../../../../../clients/typescript/testing/index.ts";
+import { runBatch } from "../../../../../../clients/typescript/work/steps/batch.ts";
+import type { Refusal } from "../../../../../../clients/typescript/work/item-error.ts";
+import { Execution } from "../../../../../../clients/typescript/work/steps/execution.ts";
+import { Attempt } from "../../../../../../clients/typescript/work/worker.ts";
+import { Steps } from "../../../../../../clients/typescript/work/steps/steps.ts";
 import {
   type Batch,
   type BatchCall,
   BatchSchema,
-} from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
-import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { testApp } from "../../../../support/test-app.ts";
+  ItemSchema,
+} from "../../../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { temporaryFolder } from "../../../../../support/temporary-folder.ts";
+import { testApp } from "../../../../../support/test-app.ts";
 
 const [minuteMs, hourMs] = [60_000, 3_600_000];
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
@@ -31,7 +34,7 @@ async function start(
   options?: BatchItemOptions | ((request: unknown) => BatchItemOptions),
   testOptions: TestOptions = {},
 ) {
-  const app = await testApp(testOptions);
+  const app = await testApp({ allowErrors: true, ...testOptions });
   const [parents, mails] = [app.demand("parents"), app.demand("mails")];
   app.worker("parents", (_request, job) => job.batch("send", mails, source, options));
   const { id } = await parents.add(null);
@@ -119,7 +122,10 @@ describe("a parent ends", () => {
 
   /** Each item of a depth above 0 has children in its own queue. All share one slot. */
   async function tree(depths: number[], width = 2) {
-    const app = await testApp({ demands: { nodes: { queue: { maxItems: 4 } } } });
+    const app = await testApp({
+      allowErrors: true,
+      demands: { nodes: { queue: { maxItems: 4 } } },
+    });
     const nodes = app.demand<number>("nodes");
     const ended: [depth: number, counts?: BatchResult][] = [];
     app.worker<number>("nodes", async (depth, job) => {
@@ -163,11 +169,59 @@ describe("a parent", () => {
       if (cursors.push(after) === 2) throw new Error("The database is away.");
       return { requests: [after + 1, after + 2], next: after < 4 ? after + 2 : undefined };
     };
-    const { worker, after, environment } = await start(source, {}, { allowErrors: true });
+    const { worker, after, environment } = await start(source);
     worker("mails", () => null);
     expect(await after(minuteMs)).toMatchObject({ done: 6 });
     expect(cursors).toEqual([0, 2, 2, 4]);
     expect((await environment.added("mails")).map((it) => it.request)).toEqual([1, 2, 3, 4, 5, 6]);
+  });
+
+  test.each<[string, BatchSource<unknown>]>([
+    ["is shorter", upTo(30).slice(10)],
+    ["has another order", upTo(30).toReversed()],
+    ["has another last request", upTo(30).with(-1, 99)],
+    ["has become a function", () => ({ requests: [] })],
+  ])("is dead if its array %s before the last page", async (_what, changed) => {
+    const demands = { mails: { queue: { maxItems: 20 } } };
+    const { environment, demand, worker } = await testApp({ demands, allowErrors: true });
+    const mails = demand("mails");
+    let source: BatchSource<unknown> = upTo(30);
+    worker("parents", (_request, job) => job.batch("an Müller", mails, source));
+    const parent = await demand("parents").add(null);
+    await environment.runDue();
+    const added = await environment.added(mails);
+    source = changed;
+    worker("mails", () => null);
+    await environment.advance(minuteMs);
+    await expect(parent.result()).rejects.toMatchObject({ code: "INVALID_STEP" });
+    expect(added.length).toBeGreaterThan(0);
+    expect(await environment.added(mails)).toHaveLength(added.length);
+  });
+
+  test("does not mind an array that changes after the last page", async () => {
+    const unsent = upTo(3);
+    const { worker, after } = await start(unsent);
+    worker("mails", () => unsent.pop());
+    expect(await after(minuteMs)).toMatchObject({ done: 3 });
+  });
+
+  test("remembers a failure that it has handled, and a redrive goes on at that page", async () => {
+    const { environment, demand, worker } = await testApp({ allowErrors: true });
+    const [parents, mails, pages] = [demand("parents"), demand("mails"), [] as number[]];
+    const source = (page = 0) => {
+      if (pages.push(page) === 2) throw new Error("The database is away.");
+      return { requests: [page], next: page === 0 ? 1 : undefined };
+    };
+    worker("mails", () => null);
+    worker("parents", (_request, job) =>
+      job.batch("send", mails, source).finally(() => job.sleep("rest", 1)),
+    );
+    const { id } = await parents.add(null);
+    await environment.advance(minuteMs);
+    expect([pages, await parents.lookup(id)]).toMatchObject([[0, 1], { state: "dead" }]);
+    await parents.redriveMany({ all: true });
+    await environment.advance(minuteMs);
+    expect([pages, await parents.lookup(id)]).toMatchObject([[0, 1, 1], { state: "done" }]);
   });
 
   test("saves the final counts, and fans out again only after a restart", async () => {
@@ -257,12 +311,8 @@ describe("one attempt of a parent", () => {
     const { responses, source = [], batch, nowEpochMs = 0 } = given;
     const log: unknown[] = [];
     const checkpoint = batch && Buffer.from(JSON.stringify({ steps: [{ name: "send", batch }] }));
-    const port = {
-      item: { ticket: "t", generation: 0, checkpoint },
-      isAborted: false,
-      isClosing: false,
-      save: async (bytes: Uint8Array) => void log.push(JSON.parse(String(bytes)).steps[0]),
-    };
+    const port = new Attempt(create(ItemSchema, { ticket: "t", checkpoint }), undefined);
+    port.save = async (bytes) => void log.push(JSON.parse(String(bytes)).steps[0]);
     const call = async ({ page, isSaved, unpins }: BatchCall) => {
       const sent = page && [page.number, page.items.length, page.next];
       if (page?.fence !== undefined) sent?.push(page.fence);
@@ -272,13 +322,13 @@ describe("one attempt of a parent", () => {
     };
     const encode = (request: unknown) => Buffer.from(JSON.stringify(request));
     const demand = { asChildren: { name: "mails", encode, call } };
-    const steps = new Steps(port, { nowEpochMs: () => nowEpochMs });
-    const [ended] = await Promise.allSettled([
-      runBatch(steps, { name: "send", demand, source, options: {} }),
-    ]);
-    const hasFailed = ended.status === "rejected";
-    const settlement = await steps.finish(hasFailed);
-    return { log, end: settlement?.value ?? (hasFailed ? ended.reason : ended.value) };
+    const execution = new Execution(port);
+    const steps = new Steps(port, execution, { nowEpochMs: () => nowEpochMs });
+    const ended = await steps.conclude(
+      await execution.run(() => runBatch(steps, { name: "send", demand, source, options: {} })),
+    );
+    if (ended.type === "stopped") return { log, end: ended.settlement.value };
+    return { log, end: ended.type === "returned" ? ended.result : ended.error };
   }
 
   test("saves before its first page, and saves the counts before it says so", async () => {
@@ -353,7 +403,7 @@ describe("one attempt of a parent", () => {
 
   test("notices a record that has lost pages since its look", async () => {
     const responses = [record({ pages: 1, cursor: "1" }), record({})];
-    const { end } = await attempt({ responses, source: [1, 2], batch: begun });
+    const { end } = await attempt({ responses, source: () => ({ requests: [2] }), batch: begun });
     expect(end).toMatchObject({ name: "RejectError", code: "BATCH_LOST" });
   });
 
@@ -366,7 +416,7 @@ describe("one attempt of a parent", () => {
     const responses = [record({}), record({ pages: 1, cursor: "1000" })];
     const { log, end } = await attempt({ responses, source: upTo(1_500), closesAtPage: 0 });
     expect([log.slice(2), end]).toMatchObject([
-      [[0, 1_000, "1000"], { batch: begun }],
+      [[0, 1_000, expect.stringMatching(/^1000:/)], { batch: begun }],
       { delayMs: 0 },
     ]);
   });
@@ -376,7 +426,7 @@ describe("one attempt of a parent", () => {
     expect((await attempt({ responses: [record({})], source: requests })).log[2]).toEqual([
       0,
       2,
-      "2",
+      expect.stringMatching(/^2:/),
     ]);
     const { log, end } = await attempt({ responses: [record({})], source: () => ({ requests }) });
     expect([log.length, end]).toMatchObject([2, { code: "PAYLOAD_TOO_LARGE" }]);

@@ -1,0 +1,322 @@
+/**
+ * Runs the middleware and the function of one attempt, and ends them from outside if the item is
+ * given back. steps.ts has the calls that cause this.
+ *
+ * **Suspension.** A call that gives the item back never settles, so no `catch` can take it for a
+ * failure. Once no other call has been active for a turn of the event loop, the attempt is
+ * *interrupted*: its settlement is fixed, its signal aborts, and the middleware's `next()` rejects.
+ * So concurrent branches get as far as they can, and the earliest time to wake counts. Nothing
+ * refers to the suspended function, so the garbage collector frees it.
+ *
+ * **Stops.** A lost lease, a cancellation and a mistake that no retry could repair *stop* the
+ * attempt. It saves nothing more, and does not wait for active calls. After the last two, the
+ * function will not run again, so one call throws to let it clean up. The next is suspended.
+ *
+ * **Scopes.** Each call is made by the middleware, by the function, or inside a step. A middleware
+ * and a step may hold connections, so they must be able to end: a middleware's calls reject like
+ * its `next()`, and inside a step one call throws for any cause.
+ *
+ * **Failures.** A step's failure is *pending* in its scope. If it ends the scope, the original
+ * error takes its place, and a retry runs the step again. If the scope goes on to another call or
+ * is suspended, the program may have acted on the failure, so it is saved first. Such a call waits
+ * one turn, because it may be in another branch of a `Promise.all` that the failure is ending.
+ */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { InterruptedError, type RejectError } from "../work-error.ts";
+import type { Attempt, Settlement } from "../worker.ts";
+
+/** The attempt was stopped, by a mistake of the program or with this settlement. */
+export type Stop =
+  | { readonly type: "mistake"; readonly error: RejectError }
+  | { readonly type: "stopped"; readonly settlement: Settlement };
+
+/** How the program's part of an attempt has ended. */
+export type Ending<Result = never> =
+  | Stop
+  | { readonly type: "suspended"; readonly wakeEpochMs: number }
+  | { readonly type: "returned"; readonly result: Result }
+  | { readonly type: "thrown"; readonly error: unknown };
+
+/** The failure of a step that is not saved yet. */
+export interface PendingFailure {
+  readonly original: unknown;
+  save(): Promise<void>;
+}
+
+interface Scope {
+  readonly owner: Execution;
+  readonly type: "middleware" | "function" | "step";
+  readonly parent?: Scope;
+  /** Ends the scope from outside. */
+  abandon?: (reason: Error) => void;
+  end?: "returned" | "thrown";
+  /** The keys are the errors that the program was given. */
+  pending?: Map<unknown, PendingFailure>;
+  /** It stays rejected if a save was refused, so that every later call of the scope halts. */
+  savingFailures?: Promise<void>;
+  /** One of its calls has thrown an InterruptedError. */
+  wasWarned?: boolean;
+}
+
+type Work<Result> = () => Result | Promise<Result>;
+
+/** Ends the work of a call that cannot go on in this attempt. The program never sees it. */
+export class Halt extends Error {}
+
+export const leaseEnded: Stop = {
+  type: "stopped",
+  settlement: { case: "release", value: "The work was stopped." },
+};
+
+const currentScope = new AsyncLocalStorage<Scope>();
+
+/** The control flow of one attempt. */
+export class Execution {
+  /** The item is given back to try again, so pending failures are not saved. */
+  isSnoozed = false;
+  readonly #attempt: Attempt;
+  #function: Scope = { owner: this, type: "function" };
+  #middleware: Scope | undefined;
+  /** Counts the calls that work, and are not suspended. */
+  #activeCalls = 0;
+  #idle: PromiseWithResolvers<void> | undefined;
+  #interruption: Promise<InterruptedError | undefined> | undefined;
+  #wakeEpochMs = Infinity;
+  #stop: Stop | undefined;
+  /** The ending is fixed. */
+  #isOver = false;
+
+  constructor(attempt: Attempt) {
+    this.#attempt = attempt;
+  }
+
+  /** Whether the caller is a step's function, or a batch's source. */
+  get isInsideStep(): boolean {
+    return this.#scope().type === "step";
+  }
+
+  /** It never rejects. */
+  async run<Result>(
+    work: Work<Result>,
+    middleware?: (next: () => Promise<Result>) => Result | Promise<Result>,
+  ): Promise<Ending<Result>> {
+    let ending: Ending<Result>;
+    try {
+      const result = await (middleware === undefined
+        ? this.#runScope(this.#function, work)
+        : this.#runMiddleware(() => middleware(() => this.#next(work))));
+      ending = { type: "returned", result };
+    } catch (error) {
+      ending = { type: "thrown", error };
+    }
+    if (this.#isOver) ending = { type: "suspended", wakeEpochMs: this.#wakeEpochMs };
+    this.#isOver = true;
+    if (this.#activeCalls > 0) this.#attempt.abortSignal("The attempt is over.");
+    return this.#stop ?? ending;
+  }
+
+  /** Runs one call of the program, after the pending failures of its scope have been saved. */
+  call<Result>(action: () => Promise<Result>): Promise<Result> {
+    const scope = this.#scope();
+    return this.callAtOnce(async () => {
+      if (scope.pending !== undefined || scope.savingFailures !== undefined) {
+        await (scope.savingFailures ??= this.#saveFailures(scope));
+        this.haltIfEnded();
+      }
+      return action();
+    });
+  }
+
+  /** Runs one call of the program. If it throws a `Halt`, it is suspended. */
+  callAtOnce<Result>(action: () => Promise<Result>): Promise<Result> {
+    const scope = this.#scope();
+    const result: Promise<Result> = this.#whileActive(() => {
+      this.haltIfEnded();
+      return action();
+    }).catch((error: unknown) => {
+      // The program may be waiting for another call, or may have ended.
+      if (error instanceof Halt || scope.end !== undefined) result.catch(() => undefined);
+      if (error instanceof Halt) return this.#suspend(scope);
+      throw error;
+    });
+    return result;
+  }
+
+  /** Calls a step's function or a batch's source. */
+  async enclose<Result>(work: Work<Result>): Promise<Result> {
+    const scope: Scope = { owner: this, type: "step", parent: this.#scope() };
+    try {
+      const result = await this.#runScope(scope, () => currentScope.run(scope, work));
+      if (scope.wasWarned !== true) return result;
+    } catch (error) {
+      if (scope.wasWarned !== true) throw error;
+    }
+    throw new Halt();
+  }
+
+  /** @param error is about to be thrown to the caller. */
+  addFailure(error: Error, failure: PendingFailure): void {
+    (this.#scope().pending ??= new Map()).set(error, failure);
+  }
+
+  /** Notes when the item must wake. @returns what the call must throw when its work is done. */
+  waitUntil(epochMs: number): Halt {
+    if (!this.#isOver && this.#scope().end === undefined) {
+      this.#wakeEpochMs = Math.min(this.#wakeEpochMs, epochMs);
+    }
+    return new Halt();
+  }
+
+  /** Only the first stop counts. @returns what the call must throw. */
+  stop(stop: Stop): Halt {
+    if (!this.#isOver) this.#stop ??= stop;
+    this.#idle?.resolve();
+    return new Halt();
+  }
+
+  /** @throws {Halt} if nothing more may be saved. */
+  haltIfStopped(): void {
+    if (this.#attempt.isAborted) this.stop(leaseEnded);
+    if (this.#stop !== undefined || this.#isOver) throw new Halt();
+  }
+
+  /** @throws {Halt} if the caller may begin nothing more. */
+  haltIfEnded(): void {
+    if (this.#scope().end !== undefined) throw new Halt();
+    this.haltIfStopped();
+  }
+
+  /** A step that has returned may have left callbacks behind, which still have its context. */
+  #scope(): Scope {
+    let scope = currentScope.getStore();
+    while (scope?.type === "step" && scope.end === "returned") scope = scope.parent;
+    return scope?.owner === this ? scope : this.#function;
+  }
+
+  #runMiddleware<Result>(work: Work<Result>): Promise<Result> {
+    const scope: Scope = { owner: this, type: "middleware" };
+    this.#middleware = scope;
+    return this.#runScope(scope, () => currentScope.run(scope, work));
+  }
+
+  async #next<Result>(work: Work<Result>): Promise<Result> {
+    if (this.#isOver) throw this.#interruptedError();
+    if (this.isInsideStep) return work();
+    const scope: Scope = { owner: this, type: "function" };
+    this.#function = scope;
+    return this.#runScope(scope, () => currentScope.run(scope, work));
+  }
+
+  async #runScope<Result>(scope: Scope, work: Work<Result>): Promise<Result> {
+    let result: Result;
+    try {
+      result = await new Promise<Result>((resolve, reject) => {
+        scope.abandon = reject;
+        Promise.resolve(work()).then(resolve, reject);
+      });
+    } catch (error) {
+      scope.end = "thrown";
+      if (scope.type !== "step" && !this.#isOver) {
+        // A sleep must not hide a failure beside it, and running steps are saved before a retry.
+        this.#function.end ??= "thrown";
+        this.#wakeEpochMs = Infinity;
+        if (this.#activeCalls > 0) await this.#untilIdle();
+      }
+      const failure = scope.pending?.get(error);
+      throw failure === undefined ? error : failure.original;
+    }
+    scope.end = "returned";
+    // A sleep that has begun counts, although nobody awaits it.
+    if (scope.type !== "step" && this.#wakeEpochMs < Infinity) throw await this.#interrupted();
+    return result;
+  }
+
+  async #suspend(scope: Scope): Promise<never> {
+    if (scope.end !== undefined) return never();
+    if (scope.type === "middleware") throw await this.#interrupted();
+    const isFinal = this.#stop?.type === "mistake" || this.#attempt.isWithdrawn;
+    if (scope.wasWarned !== true && (isFinal || scope.type === "step")) {
+      scope.wasWarned = true;
+      throw this.#interruptedError();
+    }
+    if (scope.type === "step") scope.abandon?.(new Halt());
+    else void this.#interrupted();
+    return never();
+  }
+
+  /** Resolves when the attempt has been interrupted, or a failure has taken the sleep's place. */
+  async #interrupted(): Promise<InterruptedError> {
+    return (await (this.#interruption ??= this.#interruptWhenIdle())) ?? this.#interruptedError();
+  }
+
+  async #interruptWhenIdle(): Promise<InterruptedError | undefined> {
+    for (;;) {
+      await this.#untilIdle();
+      // The turn lets the program begin the call that follows the one that has just ended.
+      await nextTurn();
+      if (this.#attempt.isAborted) this.stop(leaseEnded);
+      if (this.#isOver || this.#stop !== undefined) break;
+      if (this.#wakeEpochMs === Infinity) return (this.#interruption = undefined);
+      if (this.#activeCalls > 0) continue;
+      const scope = [this.#function, this.#middleware].find(hasFailuresToSave);
+      if (scope === undefined || this.isSnoozed) break;
+      // A refusal has already changed the ending.
+      await (scope.savingFailures = this.#saveFailures(scope)).catch(() => undefined);
+    }
+    if (this.#isOver) return undefined;
+    this.#isOver = true;
+    const error = this.#interruptedError();
+    this.#attempt.abortSignal(error.message);
+    this.#function.abandon?.(error);
+    return error;
+  }
+
+  #interruptedError(): InterruptedError {
+    let reason = "its item is given back to the queue.";
+    if (this.#attempt.isWithdrawn) reason = "its item was cancelled or has expired.";
+    else if (this.#stop?.type === "mistake") reason = this.#stop.error.message;
+    return new InterruptedError(`The attempt is over: ${reason}`);
+  }
+
+  async #saveFailures(scope: Scope): Promise<void> {
+    while (scope.pending !== undefined) {
+      await nextTurn();
+      if (scope.end !== undefined) throw new Halt();
+      const failures = [...scope.pending.values()];
+      scope.pending = undefined;
+      await Promise.all(failures.map((failure) => failure.save()));
+    }
+    scope.savingFailures = undefined;
+  }
+
+  async #whileActive<Result>(action: () => Promise<Result>): Promise<Result> {
+    this.#activeCalls += 1;
+    try {
+      return await action();
+    } finally {
+      this.#activeCalls -= 1;
+      if (this.#activeCalls === 0) this.#idle?.resolve();
+    }
+  }
+
+  /** A stopped attempt does not wait, because a step may itself await a suspended call. */
+  async #untilIdle(): Promise<void> {
+    while (this.#activeCalls > 0 && this.#stop === undefined && !this.#attempt.isAborted) {
+      this.#idle ??= Promise.withResolvers();
+      const idle = this.#idle;
+      this.#attempt.onAbort = idle.resolve;
+      await idle.promise;
+      if (this.#idle === idle) this.#idle = undefined;
+    }
+  }
+}
+
+function hasFailuresToSave(scope: Scope | undefined): boolean {
+  return scope?.pending !== undefined && (scope.end ?? scope.savingFailures) === undefined;
+}
+
+/** Each promise is new, because a shared one would retain every function that awaits it. */
+function never(): Promise<never> {
+  return new Promise(() => undefined);
+}

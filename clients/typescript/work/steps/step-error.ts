@@ -1,0 +1,53 @@
+import { brandError } from "../../error-brand.ts";
+import { codeOfChain, errorChain, formatStacks, truncate } from "../../error-chain.ts";
+
+const limits = { nameLength: 64, codeLength: 64, messageBytes: 256 } as const;
+
+/**
+ * A step or a batch has failed. The error is the same in the first run and in every replay, so it
+ * has only the `name`, the `code` and the first 256 bytes of the `message` of the original. To
+ * read more of that, catch it inside the step.
+ * @example
+ * new Capability("welcome", async (mail: Mail, job) => {
+ *   try {
+ *     await job.step("send", () => send(mail));
+ *   } catch (error) {
+ *     if (!(error instanceof StepError && error.code === "BAD_ADDRESS")) throw error;
+ *     await job.step("record", () => record(error.message));
+ *   }
+ * });
+ */
+export class StepError extends Error {
+  /** The name of the original error, such as `TypeError`. */
+  override readonly name: string;
+  /** The `code` of the original error or of its first cause that has one, or else its name. */
+  readonly code: string;
+  /** The name of the step or the batch. */
+  readonly step: string;
+
+  static {
+    brandError(this, "StepError");
+  }
+
+  constructor(step: string, original: Readonly<Record<"name" | "code" | "message", string>>) {
+    super(original.message);
+    this.name = original.name;
+    this.code = original.code;
+    this.step = step;
+  }
+}
+
+/** @internal */
+export function stepErrorOf(step: string, original: unknown): StepError {
+  const chain = errorChain(original);
+  const [{ name, message }] = chain;
+  const { read } = new TextEncoder().encodeInto(message, new Uint8Array(limits.messageBytes));
+  const error = new StepError(step, {
+    name: truncate(name || "Error", limits.nameLength),
+    code: truncate(codeOfChain(chain), limits.codeLength),
+    message: message.slice(0, read),
+  });
+  // A program that logs the error should see where the step has failed.
+  error.stack = formatStacks(chain);
+  return error;
+}
