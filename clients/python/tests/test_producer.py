@@ -345,3 +345,18 @@ def test_a_silent_sidecar_is_given_up_and_an_idle_one_is_not(
     eventually(lambda: answered.has_ended)
     proxy.cut()
     demand.add(2)
+
+
+def test_a_message_that_cannot_be_encoded_ends_its_stream(
+    rig: Rig, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    def fail_once(_: object) -> bytes:
+        monkeypatch.undo()
+        raise ValueError("out of range")
+
+    # A writer that merely died would be noticed when its pings are missed.
+    demand = rig.demand()
+    rig.stack.enter_context(pytest.MonkeyPatch.context()).setattr(_stream, "_MAX_PINGS", 1_000)
+    monkeypatch.setattr(_producer.Producer, "_next_message", fail_once)
+    demand.add(1)
+    assert demand.counts().ready == 1 and "out of range" in caplog.text

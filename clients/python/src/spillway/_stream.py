@@ -202,12 +202,18 @@ class Stream(ABC):
                 self._sendable.notify()
 
     def _write(self, call: Call, connection: sockets.socket) -> None:
-        with suppress(OSError):
+        try:
             while output := memoryview(self._next_output(call)):
                 while output:
                     with suppress(TimeoutError):  # The reader decides when to give up.
                         output = output[connection.send(output, _SEND_FLAGS) :]
                 output.release()
+        except OSError:
+            pass  # The reader finds the end of the connection, after the sidecar's last events.
+        except Exception:
+            log.exception("The %s cannot encode a message, and ends its stream.", self.title)
+            with self.lock:
+                self._disconnect()
 
     def _next_output(self, call: Call) -> bytearray:
         """Waits for bytes to send. Returns none when the call has ended."""
