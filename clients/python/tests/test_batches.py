@@ -1,6 +1,9 @@
 """The parent of a batch. It shares its Demand with its children, which have another kind."""
 
+import hashlib
 import json
+import subprocess
+import sys
 from collections.abc import Iterator
 from typing import Any
 
@@ -13,6 +16,7 @@ from spillway import (
     Demand,
     RejectError,
     SpillwayError,
+    StepError,
     Worker,
     WorkerError,
     current_attempt,
@@ -202,7 +206,7 @@ def test_a_parent_can_catch_the_loss_of_its_batch(environment: Environment) -> N
     def parent(_: None) -> object:
         try:
             return batch_of([1])(None)
-        except RejectError as error:
+        except StepError as error:
             return error.code
 
     work(environment, parent)
@@ -240,14 +244,58 @@ def test_a_parent_looks_less_often_as_its_batch_ages(environment: Environment) -
 def test_a_mistake_makes_the_parent_dead(environment: Environment, parent: Any) -> None:
     work(environment, parent)
     ticket = jobs.add(None, kind="parent")
-    environment.advance(1)
+    with pytest.raises(SpillwayError, match="INVALID_STEP"):
+        environment.advance(1)
     with pytest.raises(WorkerError, match="INVALID_STEP"):
         ticket.result()
 
 
 def test_batches_nest_four_deep(environment: Environment) -> None:
     work(environment, batch_of([0]), batch_of([0]))
-    jobs.add(None, kind="parent").result()
+    ticket = jobs.add(None, kind="parent")
+    with pytest.raises(SpillwayError, match="INVALID_STEP"):
+        ticket.result()
+    ticket.result()
     items = environment.added(jobs)
     assert [(it.batch_id or "0")[0] for it in items] == list("01234")
     assert [it.state for it in items] == ["done"] * 4 + ["dead"]
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        ([7] * 1_001, [7]),
+        ([7] * 1_001, [7] * 1_000 + [8]),
+        ([7] * 1_001, pages_of_three),
+        (pages_of_three, [7] * 1_001),
+    ],
+)
+def test_a_source_that_changes_before_its_last_page_makes_the_parent_dead(
+    environment: Environment, monkeypatch: pytest.MonkeyPatch, first: Any, second: Any
+) -> None:
+    children = Demand("no-workers")
+    work(environment, batch_of(first, children))
+    jobs.add(None, kind="parent")
+    monkeypatch.setattr(
+        "spillway.testing._Runner.is_closing", lambda _: environment.added(children)
+    )
+    environment.run()
+    monkeypatch.undo()
+    (record,) = environment._queues._batches.values()
+    digest = hashlib.sha256(b"\x00\x00\x00\x017" * 1_001).hexdigest()[:16]
+    assert record.cursor == ("3" if callable(first) else f"1000:{digest}")
+    work(environment, batch_of(second, children))
+    with pytest.raises(SpillwayError, match="INVALID_STEP"):
+        environment.run()
+    assert (environment.added(jobs)[0].state, record.pages) == ("dead", 1)
+
+
+def test_a_protobuf_map_has_the_same_bytes_in_every_process() -> None:
+    program = """if True:
+        import sys, spillway
+        from google.protobuf.struct_pb2 import Struct
+        (request := Struct()).update(dict.fromkeys(sys.argv[1]))
+        print(spillway.ProtobufContract(Struct, Struct).encode_request(request))
+    """
+    orders = ("abcdefghijklmnop", "ponmlkjihgfedcba")
+    assert len({subprocess.check_output([sys.executable, "-c", program, it]) for it in orders}) == 1

@@ -2,18 +2,22 @@
 
 import asyncio
 import gc
+import hashlib
 import json
+import os
 import signal
+import sys
 import threading
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
-from typing import Any
+from contextlib import ExitStack, contextmanager, suppress
+from datetime import UTC, datetime
+from typing import Any, assert_type
 
 import pytest
 from rig import WAIT_SECONDS, Rig, eventually, next_line
 
-from spillway import Interrupted, Worker, current_attempt
+from spillway import Interrupted, RetryableError, StepError, Worker, current_attempt
 from spillway._worker import _WorkStream
 from spillway.app.v1 import work_pb2 as pb
 
@@ -86,8 +90,8 @@ def test_the_checkpoint_has_the_form_that_all_clients_share(deliver: Deliver) ->
     def work(_: None) -> None:
         attempt = current_attempt()
         assert attempt.cursor == {"row": 1}
-        assert attempt.step("old", lambda _: 1 / 0) == 7
-        pair: object = attempt.step("pair", lambda key: (key, "é"))
+        assert assert_type(attempt.step("old", ord), int) == 7
+        pair = assert_type(attempt.step("pair", lambda key: (key, "é")), Any)
         assert pair == ["T.2.pair", "é"]
         attempt.step("nothing", lambda _: None)
         attempt.save(2)
@@ -99,8 +103,8 @@ def test_the_checkpoint_has_the_form_that_all_clients_share(deliver: Deliver) ->
         "cursor": 2,
         "steps": [
             {"name": "old", "result": 7},
-            {"name": "pair", "result": ["T.2.pair", "é"]},
-            {"name": "nothing"},
+            {"name": "pair", "durationMs": 0, "result": ["T.2.pair", "é"]},
+            {"name": "nothing", "durationMs": 0},
             {"name": "rest", "untilEpochMs": NOW_MS + 1_500},
         ],
     }
@@ -245,26 +249,17 @@ def test_a_sleep_does_not_hide_a_step_that_fails_beside_it(deliver: Deliver, tog
     assert wire.settlement().fail.error.code == "ValueError"
 
 
-@pytest.mark.parametrize("together", [in_threads, in_gather])
-def test_a_failure_counts_although_the_sleep_beside_it_ends_before_the_function(
-    deliver: Deliver, together: Any
+def test_a_failure_in_a_pool_counts_although_the_sleep_beside_it_ends_first(
+    deliver: Deliver,
 ) -> None:
-    @asynccontextmanager
-    async def slow_cleanup(_: None, attempt: Any) -> AsyncIterator[None]:
-        try:
-            yield
-        finally:
-            await asyncio.to_thread(eventually, attempt._is_over)
-
-    middleware = slow_cleanup if together is in_gather else None
-    wire = deliver(together(("step", "bad", int), ("sleep", "rest", 60)), None, middleware)
-    eventually(lambda: steps_of(wire)._has_failed_call)
-    assert wire.settlement().fail.error.code == "ValueError"
+    wire = deliver(in_threads(("step", "bad", int), ("sleep", "rest", 60)))
+    eventually(lambda: steps_of(wire)._pending)
+    assert (wire.settlement().fail.error.code, wire.names()) == ("ValueError", {"rest"})
 
 
 def test_a_sleep_follows_a_failure_that_was_caught(deliver: Deliver) -> None:
     async def work(_: None) -> None:
-        with suppress(ValueError):
+        with suppress(StepError):
             await current_attempt().step_async("bad", int)
         await in_task_group(("sleep", "rest", 60))(None)
 
@@ -316,26 +311,150 @@ def test_no_step_starts_after_a_refused_save_or_a_cancellation(
     ("mistake", "checkpoint", "code"),
     [
         (lambda it: it.step("", str), None, "INVALID_STEP"),
-        (lambda it: it.step("é", str), None, "INVALID_STEP"),
+        (lambda it: it.step("é" * 129, str), None, "INVALID_STEP"),
         (lambda it: [it.step("a", str), it.sleep("a", 0)], None, "INVALID_STEP"),
         (lambda it: it.sleep("a", 1), {"steps": [{"name": "a"}]}, "INVALID_STEP"),
         (lambda it: it.step("a", set), None, "INVALID_STEP"),
         (lambda it: it.step("a", asyncio.sleep), None, "INVALID_STEP"),
         (lambda it: it.step("a", lambda _: it.sleep("b", 1)), None, "INVALID_STEP"),
-        (lambda it: it.sleep("a", -1), None, "INVALID_STEP"),
+        (lambda it: it.sleep("a", float("nan")), None, "INVALID_STEP"),
+        (lambda it: it.sleep("a", datetime(2020, 1, 1)), None, "INVALID_STEP"),
+        (lambda it: it.snooze(8 * 86_400), None, "INVALID_STEP"),
+        (lambda it: it.step("a", lambda _: it.snooze(1)), None, "INVALID_STEP"),
+        (lambda it: it.cursor, {"steps": [{"name": "a", "failure": 1}]}, "INVALID_STEP"),
         (lambda it: it.sleep("a", 367 * 86_400), None, "INVALID_STEP"),
         (lambda it: it.cursor, {"steps": [{"name": "a", "batch": 1}]}, "INVALID_STEP"),
         (lambda it: it.save("x" * 65_536), None, "PAYLOAD_TOO_LARGE"),
     ],
 )
 def test_a_mistake_makes_the_item_dead_whatever_is_caught(
-    deliver: Deliver, mistake: Any, checkpoint: object, code: str
+    deliver: Deliver, caplog: pytest.LogCaptureFixture, mistake: Any, checkpoint: object, code: str
 ) -> None:
     def work(_: None) -> None:
         with suppress(BaseException):
             mistake(current_attempt())
 
     assert deliver(work, checkpoint).settlement().reject.code == code
+    assert code in caplog.text
+
+
+def test_a_sleep_takes_a_date_and_a_time_in_the_past_is_over(deliver: Deliver) -> None:
+    def work(_: None) -> None:
+        current_attempt().sleep("saved", float("nan"))
+        current_attempt().sleep("negative", -5)
+        current_attempt().sleep("past", datetime(1960, 1, 1, tzinfo=UTC))
+        current_attempt().sleep("due", datetime.fromtimestamp(NOW_MS / 1000 + 1.001, UTC))
+
+    wire = deliver(work, {"steps": [{"name": "saved", "untilEpochMs": 0}]})
+    assert (wire.settlement(), len(wire.names())) == (sleep_of(1_001), 4)
+
+
+@pytest.mark.parametrize(("seconds", "delay_ms"), [(30, 30_000), (-1, 0)])
+def test_a_snooze_saves_nothing(deliver: Deliver, seconds: int, delay_ms: int) -> None:
+    wire = deliver(lambda _: current_attempt().snooze(seconds))
+    assert (wire.settlement(), wire.saves) == (sleep_of(delay_ms), [])
+
+
+@pytest.mark.parametrize("name", ["upload Müller.pdf", "x" * 256, "a ", " a", "a\n", "\ud800"])
+def test_any_text_is_a_name_and_its_key_fits_into_a_header(deliver: Deliver, name: str) -> None:
+    wire = deliver(lambda _: current_attempt().step(name, str))
+    valid = name.replace("\ud800", "\ufffd")
+    key = f"T.2.sha256-{hashlib.sha256(valid.encode()).hexdigest()}"
+    assert (json.loads(wire.settlement().complete), wire.names()) == (key, {valid})
+
+
+def test_the_queue_learns_the_running_step_and_the_original_failure(deliver: Deliver) -> None:
+    may_end = threading.Event()
+
+    def charge(_: str) -> None:
+        may_end.wait(WAIT_SECONDS)
+        raise RetryableError("BUSY", "It is busy.", delay_seconds=5)
+
+    wire = deliver(lambda _: current_attempt().step("charge", charge))
+    eventually(lambda: wire._heartbeats)
+    with wire.lock:
+        wire._fill()
+    assert wire.next_command().heartbeat == pb.Heartbeat(delivery=1, step="charge")
+    may_end.set()
+    fail = wire.settlement().fail
+    assert (fail.error.step, fail.error.retryable, fail.delay_ms) == ("charge", True, 5_000)
+    assert (wire._heartbeats, wire.saves) == ({1: {"step": ""}}, [])
+
+
+def test_a_step_begins_only_when_the_queue_has_the_failure_before_it(deliver: Deliver) -> None:
+    ran: list[str] = []
+
+    async def work(_: None) -> None:
+        with suppress(StepError):
+            await current_attempt().step_async("bad", int)
+        await asyncio.gather(*(current_attempt().step_async(it, ran.append) for it in "ab"))
+
+    wire = deliver(work)
+    wire.next_command()
+    wire.emit(saved={"delivery": 1, "refusal": {"code": "QUEUE_FULL"}})
+    assert (wire.settlement().WhichOneof("kind"), wire.names(), ran) == ("sleep", {"bad"}, [])
+
+
+def test_an_error_after_a_cancellation_is_neither_caught_nor_saved(deliver: Deliver) -> None:
+    caught = []
+
+    def work(_: None) -> None:
+        attempt = current_attempt()
+        try:
+            attempt.step("bad", lambda _: attempt.cancelled.wait(WAIT_SECONDS) / 0)
+        except Exception as error:
+            caught.append(error)
+            attempt.step("notify", str)
+
+    wire = deliver(work)
+    eventually(lambda: wire._heartbeats)
+    wire.emit(cancellation={"delivery": 1})
+    assert (wire.settlement().WhichOneof("kind"), wire.saves, caught) == ("release", [], [])
+
+
+@concurrently
+def test_a_save_without_room_lets_running_steps_finish(deliver: Deliver, together: Any) -> None:
+    may_end = threading.Event()
+    wire = deliver(
+        together(("step", "a", str), ("step", "b", lambda _: may_end.wait(WAIT_SECONDS)))
+    )
+    wire.next_command()
+    eventually(lambda: steps_of(wire)._running_names == ["b"])
+    wire.emit(saved={"delivery": 1, "refusal": {"code": "QUEUE_FULL", "retry_after_ms": 700}})
+    may_end.set()
+    assert (wire.settlement(), wire.names()) == (sleep_of(700), {"a", "b"})
+
+
+def test_a_step_goes_on_when_a_save_inside_it_has_no_room(deliver: Deliver) -> None:
+    wire = deliver(lambda _: current_attempt().step("outer", current_attempt().save))
+    wire.next_command()
+    wire.emit(saved={"delivery": 1, "refusal": {"code": "QUEUE_FULL", "retry_after_ms": 700}})
+    assert (wire.settlement(), wire.names()) == (sleep_of(700), {"outer"})
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("is_async", [False, True])
+def test_sleeps_leave_the_heap_level(deliver: Deliver, is_async: bool) -> None:
+    """The nightly part `python-servers` sets SLEEPS to 100,000."""
+
+    async def work(_: None) -> None:
+        await current_attempt().sleep_async("rest", 60)
+
+    def blocks_after(count: int) -> int:
+        for _ in range(count):
+            for event in ({"item": wire.item}, {"saved": {"delivery": 1}}):
+                wire.emit(**event)
+                with wire.lock:
+                    assert wire._sendable.wait_for(lambda: wire._outbox, WAIT_SECONDS)
+                    last = wire._outbox.popleft()
+            assert pb.WorkRequest.FromString(last).commands[0].settle == sleep_of(60_000)
+        gc.collect()
+        return sys.getallocatedblocks()
+
+    wire = deliver(work if is_async else lambda _: current_attempt().sleep("rest", 60))
+    wire.settlement()
+    before = blocks_after(200)
+    assert blocks_after(int(os.environ.get("SLEEPS", 1_500))) - before < 1_000
 
 
 def test_an_async_function_cannot_block_its_loop_with_a_step(deliver: Deliver) -> None:

@@ -270,3 +270,37 @@ def test_a_test_can_end_an_attempt_after_a_step(environment: Environment) -> Non
     environment.run()
     assert (ran, crash.has_happened, never.has_happened) == (["charge"], True, False)
     assert (ticket.result(), ran) == (2, ["charge", "mail"])
+
+
+@pytest.mark.parametrize("place", ["step", "middleware", "function"])
+def test_a_pool_of_two_outlasts_100_sleeps(environment: Environment, place: str) -> None:
+    free = ["first", "second"]
+
+    @contextmanager
+    def connection(at: str) -> Iterator[None]:
+        taken = [free.pop()] if at == place else []
+        try:
+            yield
+        finally:
+            free.extend(taken)
+
+    @connection("function")
+    def send(_: None) -> None:
+        for number in range(100):
+            spillway.current_attempt().step(f"query {number}", connection("step")(len))
+            spillway.current_attempt().sleep(f"rest {number}", 1)
+
+    worker_of(MAIL, send, middleware=lambda *_: connection("middleware")).run()
+    mails.add(None).result()
+    assert (environment.added(mails)[0].attempts, len(free)) == (101, 2)
+
+
+def test_a_job_polls_until_a_time_after_its_add(environment: Environment) -> None:
+    def poll(_: None) -> int:
+        attempt = spillway.current_attempt()
+        if (environment.now - attempt.created_at).total_seconds() < 1_000:
+            attempt.snooze(1)
+        return attempt.number
+
+    environment.workers.append(worker_of(MAIL, poll))
+    assert (mails.add(None).result(), environment.added(mails)[0].attempts) == (1, 1_001)

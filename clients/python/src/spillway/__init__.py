@@ -24,6 +24,7 @@ from spillway._errors import (
     RejectError,
     RetryableError,
     SpillwayError,
+    StepError,
     WorkerError,
 )
 from spillway._items import (
@@ -68,6 +69,7 @@ __all__ = [
     "RejectError",
     "RetryableError",
     "SpillwayError",
+    "StepError",
     "Ticket",
     "Worker",
     "WorkerError",

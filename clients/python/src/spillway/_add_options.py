@@ -79,15 +79,20 @@ def pop_traceparent(options: AddOptions) -> str | None:
     return traceparent
 
 
+def encode_request(contract: Contract[Request], request: Request) -> bytes:
+    """Raises `SpillwayError` if the request does not fit the contract."""
+    try:
+        return contract.encode_request(request)
+    except Exception as cause:
+        raise SpillwayError("INVALID_PAYLOAD", f"The item is not valid: {cause}.") from cause
+
+
 def encode_add(
     contract: Contract[Request], request: Request, options: AddOptions, traceparent: str | None
 ) -> pb.Add:
     """Raises `SpillwayError` if no queue would accept the item."""
     check_add_options(options)
-    try:
-        payload = contract.encode_request(request)
-    except Exception as cause:
-        raise SpillwayError("INVALID_PAYLOAD", f"The item is not valid: {cause}.") from cause
+    payload = encode_request(contract, request)
     try:
         if options.get("if_exists") and options.get("unique_key") is None:
             raise ValueError("if_exists needs a unique_key, by which the existing item is found")

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
 from contextvars import Context, ContextVar
 from datetime import UTC, datetime
-from typing import Any, NamedTuple, Protocol, TypeVar, Unpack, overload
+from typing import Any, NamedTuple, NoReturn, Protocol, TypeVar, Unpack, overload
 
 from spillway import _forks
 from spillway._add_options import AddOptions
@@ -17,10 +17,12 @@ from spillway._errors import Interrupted, cut
 from spillway._flows import Flow, run, run_async
 from spillway._items import BatchResult
 from spillway._parent import Parent
-from spillway._steps import Steps, StepsHost
+from spillway._steps import Scope, Steps, StepsHost
 from spillway.app.v1 import work_pb2 as pb
 
 _T = TypeVar("_T")
+_Scalar = TypeVar("_Scalar", bool, int, float, str, None)
+"""JSON keeps these types. It may change a collection, so a step returns that as `Any`."""
 _Page = tuple[Iterable[Request], object]
 """The requests of a page, and the cursor of the next one."""
 
@@ -49,7 +51,7 @@ class Attempt:
     `step`, `sleep`, `save` and `batch` let a long job go on where its last attempt has stopped
     (docs/jobs/steps.md). An `async` function awaits `step_async` and so on instead. They may run
     concurrently, in threads or tasks, and raise `Interrupted` once the attempt is over. Their names
-    have 1 to 64 printable ASCII characters, and each is used once in an attempt. All that an item
+    are any text of 1 to 256 bytes in UTF-8, and each is used once in an attempt. All that an item
     saves has at most 64 KiB. A breach of these rules makes the item dead.
 
     Attributes:
@@ -59,8 +61,10 @@ class Attempt:
         capability: The name of the Capability.
         number: From 1.
         is_last_attempt: If this attempt fails and has saved nothing new, the item is dead,
-            because it has no attempt left.
+            because it has no attempt left. Once a last attempt has saved the failure of a step,
+            this stays true, and no save renews the attempts.
         holds: How often the item was failed with `hold_key_seconds`. `number` does not count those.
+        created_at: When the item was added, in UTC. It is the same in every attempt.
         scheduled_at: The time of the item's schedule, or its `run_at`, in UTC. Otherwise None.
         deadline_seconds: The time that the item had left when it arrived, if it has a deadline.
         traceparent: The W3C trace context of the add.
@@ -78,6 +82,7 @@ class Attempt:
         self.number = item.attempt
         self.is_last_attempt = item.is_last_attempt
         self.holds = item.holds
+        self.created_at = datetime.fromtimestamp(item.created_epoch_ms / 1000, UTC)
         self.scheduled_at = (
             datetime.fromtimestamp(item.scheduled_epoch_ms / 1000, UTC)
             if item.HasField("scheduled_epoch_ms")
@@ -94,6 +99,9 @@ class Attempt:
         # Most items never use steps.
         self._steps: Steps | None = None
         self._settlement: pb.Settle | None = None
+        if b'"wasLastAttempt"' in item.checkpoint:
+            self._steps = Steps(stream, item)
+            self.is_last_attempt = self._steps.is_last_attempt
 
     def progress(self, text: str) -> None:
         """Reports one line of at most 256 characters, which `spillway explain` shows."""
@@ -114,7 +122,11 @@ class Attempt:
         """Stores the cursor like `save`."""
         await self._run_async(self._own_steps().save(cursor))
 
-    def step(self, name: str, function: Callable[[str], _T]) -> _T:
+    @overload
+    def step(self, name: str, function: Callable[[str], _Scalar]) -> _Scalar: ...
+    @overload
+    def step(self, name: str, function: Callable[[str], object]) -> Any: ...
+    def step(self, name: str, function: Callable[[str], object]) -> Any:
         """Returns the saved result of this step, or calls the function and saves its result.
 
         ```python
@@ -130,19 +142,27 @@ class Attempt:
             function: It runs at least once, and gets a key that is the same in every attempt, to
                 pass to other systems. It must not sleep or begin a batch. It returns JSON, and the
                 step returns that value as it is after JSON: a tuple becomes a list.
+
+        Raises:
+            StepError: The function has raised an exception, now or in an earlier attempt.
         """
         return self._run(self._own_steps().step(name, function))
 
     @overload
-    async def step_async(self, name: str, function: Callable[[str], Awaitable[_T]]) -> _T: ...
+    async def step_async(
+        self, name: str, function: Callable[[str], Awaitable[_Scalar]]
+    ) -> _Scalar: ...
     @overload
-    async def step_async(self, name: str, function: Callable[[str], _T]) -> _T: ...
+    async def step_async(self, name: str, function: Callable[[str], object]) -> Any: ...
     async def step_async(self, name: str, function: Callable[[str], Any]) -> Any:
         """Is like `step`. It calls the function in this task, and awaits what that returns."""
         return await self._run_async(self._own_steps().step(name, function))
 
-    def sleep(self, name: str, seconds: float) -> None:
-        """Returns when this time has passed since the first call, which may be up to 366 days.
+    def sleep(self, name: str, when: float | datetime) -> None:
+        """Returns at a `datetime` with tzinfo, or a number of seconds after the first call.
+
+        That may be up to 366 days ahead, and a time in the past is over. Only the time of the
+        first call counts.
 
         Until then it waits for the running steps, and raises `Interrupted`. The item frees its
         slot, no attempt is counted, and the function later runs again from its beginning.
@@ -154,11 +174,30 @@ class Attempt:
             send(mail)
         ```
         """
-        self._run(self._own_steps().sleep(name, seconds))
+        self._run(self._own_steps().sleep(name, when))
 
-    async def sleep_async(self, name: str, seconds: float) -> None:
+    async def sleep_async(self, name: str, when: float | datetime) -> None:
         """Sleeps like `sleep`."""
-        await self._run_async(self._own_steps().sleep(name, seconds))
+        await self._run_async(self._own_steps().sleep(name, when))
+
+    def snooze(self, seconds: float) -> NoReturn:
+        """Gives the item back for up to 7 days, after which the function runs from its beginning.
+
+        It waits for the running steps, and always raises `Interrupted`. It counts no attempt and
+        saves nothing, so a job can poll any number of times. The poll stands outside of a step.
+
+        ```python
+        @worker.capability("mails")
+        def send_mail(mail):
+            if send(mail) == "busy":
+                spillway.current_attempt().snooze(30)
+        ```
+        """
+        self._run(self._own_steps().snooze(seconds))
+
+    async def snooze_async(self, seconds: float) -> NoReturn:
+        """Gives the item back like `snooze`."""
+        await self._run_async(self._own_steps().snooze(seconds))
 
     def batch(
         self,
@@ -184,14 +223,15 @@ class Attempt:
             demand: Gets the items. It needs `Replicated` or `Postgres`, and must select this pod.
             source: A list that is the same in every attempt, or a function that returns one page.
                 That gets a cursor, at first None, and returns a tuple of at most 1,000 requests and
-                the next cursor, which is any JSON value. None ends the batch.
+                the next cursor, which is any JSON value. None ends the batch. A list that changes
+                before its last page is added makes this item dead.
             each: Returns the options of one item. They override `options`.
             **options: For every item. An `idempotency_key`, a `unique_key` and the `ordering_key`
                 of this item are refused.
 
         Raises:
-            RejectError: `BATCH_LOST`, if the queue has lost pages that it had accepted.
-            SpillwayError: For example `UNKNOWN_DEMAND` or `CONTRACT_MISMATCH`.
+            StepError: The source has raised an exception, or the batch has failed, for example with
+                `UNKNOWN_DEMAND`. `BATCH_LOST` means that the queue has lost pages.
         """
         return self._run(Parent(self._own_steps(), name, demand, source, each, options).run())
 
@@ -235,6 +275,11 @@ class Attempt:
             if task := asyncio.current_task():
                 task.add_done_callback(lambda it: it.cancelled() or it.exception())
             raise
+
+    def _scope(self) -> Scope:
+        return Scope(
+            self._item, lambda it, error: self._steps.leave(it, error) if self._steps else error
+        )
 
     def _is_over(self) -> bool:
         return self._steps is not None and self._steps.is_over()

@@ -101,6 +101,7 @@ def _encoder_of(expected: type[Message]) -> Callable[[Message], bytes]:
         # The bytes of another message type would often pass as this one.
         if not isinstance(message, expected):
             raise TypeError(f"expected {expected.__name__}, got {type(message).__name__}")
-        return message.SerializeToString()
+        # A batch compares its list across processes, in which maps have different orders.
+        return message.SerializeToString(deterministic=True)
 
     return encode

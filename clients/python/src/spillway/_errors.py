@@ -14,7 +14,8 @@ from spillway._contract import encode_json
 from spillway.app.v1 import work_pb2 as pb
 
 _MAX_DETAILS_BYTES = 16_384
-_SURROGATE = re.compile("[\ud800-\udfff]")
+_MAX_STEP_MESSAGE_BYTES = 256
+SURROGATE = re.compile("[\ud800-\udfff]")
 
 
 class _CodedError(Exception):
@@ -162,11 +163,43 @@ class RetryableError(_CodedError):
         )
 
 
+class StepError(_CodedError):
+    """A step or a batch has failed. The error is the same in every attempt, so it has no cause.
+
+    If the function goes on to a further step, sleep, save or batch, the failure is saved, and the
+    step never runs again. If the error simply ends the function, the original exception takes its
+    place, and decides about the retry.
+
+    ```python
+    @worker.capability("welcome")
+    def welcome(mail):
+        job = spillway.current_attempt()
+        try:
+            job.step("send", lambda key: send(mail))
+        except spillway.StepError as error:
+            if error.code != "BAD_ADDRESS":
+                raise
+            job.step("tell support", lambda key: send({"to": "support@example.com"}))
+    ```
+
+    Attributes:
+        step: The name of the step or batch.
+        name: The class of the original exception, such as `TimeoutError`.
+        code: The code that the queue would get for it, such as that of a `RejectError`.
+        message: The first 256 bytes of its message.
+    """
+
+    def __init__(self, step: str, name: str, code: str, message: str) -> None:
+        super().__init__(code, message)
+        self.step, self.name = step, name
+        self.args = (step, name, code, message)  # Pickle passes these to the constructor.
+
+
 class Interrupted(BaseException):
     """The attempt is over: its item sleeps, has gone back to its queue, or is dead.
 
-    Steps, sleeps and batches raise it. Let it pass. Catching it changes nothing: later steps raise
-    it again, and the function's result or error is ignored.
+    Steps, sleeps, snoozes and batches raise it. Let it pass. Catching it changes nothing: later
+    steps raise it again, and the function's result or error is ignored.
     """
 
 
@@ -194,7 +227,7 @@ def check_whole(name: str, value: object, least: int, most: int) -> None:
 
 def check_text(name: str, value: object) -> None:
     """Refuses what protobuf cannot send as a string."""
-    is_valid = isinstance(value, str) and not _SURROGATE.search(value)
+    is_valid = isinstance(value, str) and not SURROGATE.search(value)
     check_option(name, value, is_valid, "a string of valid Unicode")
 
 
@@ -221,15 +254,36 @@ def cut(value: object, max_length: int) -> str:
     return units[: 2 * max_length].decode("utf-16-le", "ignore")
 
 
+def stands_for(error: BaseException, *classes: type[Exception]) -> bool:
+    """Returns whether an exception, or the original of a `StepError`, has one of these classes."""
+    if isinstance(error, StepError):
+        return any(error.name == it.__name__ for it in classes)
+    return isinstance(error, classes)
+
+
+def step_error_of(step: str, original: Exception) -> StepError:
+    """Keeps what a checkpoint can store. A note has the original traceback, for logs."""
+    code, message = _code_and_message(original)
+    start = message.encode()[:_MAX_STEP_MESSAGE_BYTES].decode(errors="ignore")
+    name = original.name if isinstance(original, StepError) else cut(type(original).__name__, 64)
+    error = StepError(step, name, code, start)
+    error.add_note(stack_of(original))
+    return error
+
+
+def _code_and_message(error: BaseException) -> tuple[str, str]:
+    explicit = chain_of(error, with_context=False)
+    coded = next((it for it in explicit if isinstance(it, _CodedError)), None)
+    code = code_of(explicit) if coded is None else coded.code
+    return cut(code, 64), cut(error.message if isinstance(error, _CodedError) else error, 4096)
+
+
 def encode_error(error: BaseException) -> pb.ApplicationError:
     """Converts what a worker raised.
 
     Only the stack has the causes of a `RejectError`, because programs show its message to users.
     """
-    explicit = chain_of(error, with_context=False)
-    coded = next((it for it in explicit if isinstance(it, _CodedError)), None)
-    code = code_of(explicit) if coded is None else coded.code
-    message = error.message if isinstance(error, _CodedError) else cut(error, 4096)
+    code, message = _code_and_message(error)
     chain = [] if isinstance(error, RejectError) else chain_of(error, with_context=True)
     causes = "".join(
         "; caused by " + cut(f"{type(it).__name__}: {cut(it, 300)}", 300) for it in chain[1:]
@@ -246,7 +300,7 @@ def encode_error(error: BaseException) -> pb.ApplicationError:
                 f"{_MAX_DETAILS_BYTES} are allowed.)"
             )
     return pb.ApplicationError(
-        code=cut(code, 64),
+        code=code,
         message=cut(message, 4096 - len((causes + note).encode("utf-16-le")) // 2) + note + causes,
         retryable=not isinstance(error, RejectError),
         details="" if note else details.decode(),

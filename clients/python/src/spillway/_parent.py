@@ -12,17 +12,28 @@ The parent is an ordinary item. Each of its attempts does this:
    Once it has saved a page, it unpins the record.
 4. If no child is open, it saves the counts, and lets the queue forget the record.
 
+The cursor of a list is `INDEX:DIGEST`. The digest covers all its requests, so an attempt with
+another list notices that the index means nothing there.
+
 Whenever it cannot go on, because children are open or their queue is full or away, it sleeps for a
 tenth of the time since its last page.
 """
 
+import hashlib
 import json
-from collections.abc import Callable, Iterable, Mapping, Sequence
+import re
+from collections.abc import Callable, Iterable, Mapping, MutableSequence, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from spillway._add_options import AddOptions, check_add_options, encode_add, pop_traceparent
+from spillway._add_options import (
+    AddOptions,
+    check_add_options,
+    encode_add,
+    encode_request,
+    pop_traceparent,
+)
 from spillway._contract import encode_json
 from spillway._demand import _Demand
 from spillway._errors import RejectError, SpillwayError, check_option
@@ -36,6 +47,7 @@ from spillway.app.v1 import work_pb2 as pb
 _MAX_LEVEL = 4
 _MAX_PAGE_ITEMS = 1_000
 _LIST_PAGE_BYTES = 4 * 2**20
+_LIST_CURSOR = re.compile("([0-9]+):([0-9a-f]{16})")
 _LEAST_WAIT_MS, _MOST_WAIT_MS = 100, 60_000
 _STALLED_MS = 10_000
 """A batch that has not moved for this long tries smaller pages of its list in a full queue."""
@@ -64,11 +76,18 @@ class Parent:
     source: Sequence[Any] | Callable[[Any], Any]
     each: Callable[[Any], AddOptions] | None
     options: AddOptions
+    _digest: str | None = None
 
     def run(self) -> Flow[BatchResult]:
-        if (entry := self.steps.open(self.name, "batch")) and "result" in entry:
+        if isinstance(self.source, MutableSequence):
+            self.source = list(self.source)  # Another branch may change it between two pages.
+        self.name, entry = yield from self.steps.open(self.name, "batch")
+        if entry and "result" in entry:
             return self._read_result(entry["result"])
         self._check_arguments()
+        return (yield from self.steps.guard(self.name, self._advance(entry)))
+
+    def _advance(self, entry: dict[str, Any] | None) -> Flow[BatchResult]:
         self._traceparent = pop_traceparent(self.options)
         # It is halved whenever `_needs_smaller_page` says so.
         self._list_page_items = _MAX_PAGE_ITEMS
@@ -136,7 +155,7 @@ class Parent:
             requests = yield from self._read_source(self.source, before, page)
         with span("send", self.demand.name, self._traceparent) as traced:
             if requests is None:
-                options = self._fill_from_list(page, before.cursor or "0", traced.traceparent)
+                options = self._fill_from_list(page, before.cursor, traced.traceparent)
             else:
                 options = [self._append(page, it, traced.traceparent) for it in requests]
             traced.batch_size = len(page.items)
@@ -173,6 +192,8 @@ class Parent:
     ) -> Flow[Iterable[Any]]:
         """Returns the requests, and sets the `next` of the page."""
         text = before.cursor or "null"
+        if _LIST_CURSOR.fullmatch(text):
+            raise self._reject("was begun with a list as its source. Use another name")
         returned = yield from self.steps.enclose(source, json.loads(text))
         is_pair = isinstance(returned, tuple) and len(returned) == 2
         requests, after = returned if is_pair else (None, None)
@@ -191,9 +212,7 @@ class Parent:
         self, page: pb.BatchPage, cursor: str, traceparent: str | None
     ) -> list[AddOptions]:
         assert isinstance(self.source, Sequence)
-        if not cursor.isdecimal():
-            raise self._reject("was begun with a function as its source. Use another name")
-        first, size_bytes, options = int(cursor), 0, []
+        first, size_bytes, options = self._index_of(cursor) if cursor else 0, 0, []
         for index in range(first, min(first + self._list_page_items, len(self.source))):
             own = self._append(page, self.source[index], traceparent)
             size_bytes += page.items[-1].ByteSize()
@@ -202,8 +221,33 @@ class Parent:
                 break
             options.append(own)
         if (end := first + len(page.items)) < len(self.source):
-            page.next = str(end)
+            page.next = f"{end}:{self._list_digest()}"
         return options
+
+    def _index_of(self, cursor: str) -> int:
+        if (match := _LIST_CURSOR.fullmatch(cursor)) is None:
+            raise self._reject("was begun with a function as its source. Use another name")
+        if match[2] != self._list_digest():
+            raise self._reject(
+                f"has another list than when it added its first {match[1]} items, so it would skip "
+                "or repeat some. Pass a function that returns the page after a cursor, or a list "
+                "that is the same in every attempt"
+            )
+        return int(match[1])
+
+    def _list_digest(self) -> str:
+        if self._digest is not None:
+            return self._digest
+        assert isinstance(self.source, Sequence)
+        digest = hashlib.sha256()
+        for request in self.source:
+            try:
+                payload = encode_request(self.demand._contract, request)
+            except SpillwayError as error:
+                raise self._error_of(error) from None
+            digest.update(len(payload).to_bytes(4) + payload)
+        self._digest = digest.hexdigest()[:16]
+        return self._digest
 
     def _append(self, page: pb.BatchPage, request: object, traceparent: str | None) -> AddOptions:
         own = self.options if self.each is None else self.options | self.each(request)

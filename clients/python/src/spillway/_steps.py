@@ -11,16 +11,25 @@ An attempt is *over* once it is given back or made dead here. From then on each 
 `Interrupted`, and the function's result or error is ignored. The decision is stored, so neither an
 `except` nor a middleware can undo it.
 
-A mistake of the program, a refused save and a cancellation end the attempt at once. A call that
+A mistake of the program, a lost lease and a cancellation end the attempt at once. A call that
 gives the item back first waits until no other call is active, because its exception would make a
 `TaskGroup` cancel the running steps. So concurrent branches get as far as they can, and the
 earliest of their times counts.
 
-A sleep must not hide a step that fails beside it. So if a call has raised before the item was given
-back, any error of the function but the interruption is still a failure.
+A step that fails raises `StepError`. Its failure is *pending* in its scope, which is the function
+or the step around it:
+
+- If the error leaves the scope, the original error replaces it, and a retry runs the step again.
+- A further call in the scope, or a suspension, first waits one turn, in which the error can end
+  the scope. Otherwise it saves the failure, which is then *final*: later attempts get the same
+  error. If that ends the function, the item is dead, and `endedRun` lets a redrive forget it.
+- No turn is long enough for a thread pool, which holds the error back until its other branches
+  have ended. So a failure whose error is still propagating is saved, but stays pending. If the
+  scope then fails, the entry is taken back, and the error even overrides a sleep beside it.
 """
 
 import asyncio
+import hashlib
 import inspect
 import json
 import math
@@ -29,13 +38,27 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
+from dataclasses import dataclass
+from datetime import datetime
 from functools import partial
-from typing import Any, Protocol, TypeVar, cast
+from numbers import Real
+from typing import Any, NoReturn, Protocol, TypeVar
 
+from spillway._causes import explicit_causes, is_propagating
 from spillway._contract import encode_json
-from spillway._errors import Interrupted, check_option, check_seconds, cut
+from spillway._errors import (
+    SURROGATE,
+    Interrupted,
+    RejectError,
+    SpillwayError,
+    StepError,
+    check_option,
+    cut,
+    stands_for,
+    step_error_of,
+)
 from spillway._flows import Flow, Wait, invoke
 from spillway._forks import leave_child
 from spillway.app.v1 import work_pb2 as pb
@@ -43,15 +66,23 @@ from spillway.app.v1 import work_pb2 as pb
 STOPPED = "The work on the item was stopped."
 
 _MAX_CHECKPOINT_BYTES = 65_536
-_MAX_SLEEP_SECONDS = 366 * 86_400
-_MAX_DELAY_MS = 7 * 86_400_000
-_NAME = re.compile("[ -~]{1,64}")
+_MAX_NAME_BYTES = 256
+_DAY_MS = 86_400_000
+_MAX_SLEEP_DAYS, _MAX_DELAY_DAYS = 366, 7
+_HEADER_SAFE_NAME = re.compile("(?! )[ -~]{1,64}(?<! )")
 _LINGER_SECONDS = 0.05
-"""Before the item is given back, another branch gets this long to start, or to raise its error."""
+"""Another branch gets this long to start, or to raise its error. It is the turn of a thread."""
+_TURN_ITERATIONS = 32
+"""The turn of a task. An error needs up to 4 iterations of the loop to pass a `TaskGroup`."""
+_FAILURE_FIELDS = ("name", "code", "message")
+_FAILED = "The function has failed."
+_REMEDY = (
+    " (The function went on after this step had failed, so the failure was saved, and no retry "
+    "could change it. To keep the retries, notify outside of steps, or only if `is_last_attempt`.)"
+)
 
 _T = TypeVar("_T")
-_enclosing: ContextVar["Steps | None"] = ContextVar("spillway.enclosing", default=None)
-"""Has the steps whose function, or whose batch's source, is the caller."""
+_current_scope: ContextVar["Scope | None"] = ContextVar("spillway.scope", default=None)
 
 
 class StepsHost(Protocol):
@@ -65,12 +96,52 @@ class StepsHost(Protocol):
     def save(self, delivery: int, checkpoint: bytes) -> None:
         """Is called with the lock. The response goes to `Steps.take_saved`."""
 
+    def heartbeat(self, delivery: int, **fields: str) -> None:
+        """Is called with the lock."""
+
 
 class WaitUntil(BaseException):
     """Ends the work of a call that gives the item back. The program never sees it."""
 
     def __init__(self, epoch_ms: float) -> None:
         self.epoch_ms = epoch_ms
+
+
+class _Snooze(WaitUntil):
+    """Saves no failure, so that a failed step is tried again after it."""
+
+
+@dataclass(eq=False)
+class Scope:
+    """Surrounds a middleware, a worker's function, a step's function or a batch's source."""
+
+    item: pb.Item
+    on_error: Callable[["Scope", BaseException], BaseException]
+    """Returns the exception that leaves the scope."""
+    is_step: bool = False
+    has_failed: bool = False
+    thread_id: int = 0
+
+    def __enter__(self) -> None:
+        self._outer, self.thread_id = _current_scope.get(), threading.get_ident()
+        _current_scope.set(self)
+
+    def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
+        _current_scope.set(self._outer)
+        self.has_failed = error is not None
+        if error is not None and (original := self.on_error(self, error)) is not error:
+            context = original.__context__
+            try:
+                raise original
+            finally:
+                original.__context__ = context  # The `raise` has replaced it.
+
+
+@dataclass
+class _PendingFailure:
+    original: Exception
+    scope: Scope
+    is_saved: bool = False
 
 
 class Steps:
@@ -82,15 +153,23 @@ class Steps:
     def __init__(self, host: StepsHost, item: pb.Item) -> None:
         self.host, self.item = host, item
         self.is_saving = False
+        self.mistake: SpillwayError | None = None
         # The entries and the cursor are JSON text, so that the program cannot change them.
         self._entries: dict[str, bytes] = {}
         self._cursor: bytes | None = None
         self._used_names: set[str] = set()
         self._unsent: bytes | None = None
-        self._last_change = self._sent_change = self._saved_change = 0
+        self._last_change = self._sent_change = self._answered_change = self._failure_change = 0
+        # When the item comes back, once the queue has had no room for a save.
+        self._retry_epoch_ms: int | None = None
+        self._running_names: list[str] = []
+        self._pending: dict[StepError, _PendingFailure] = {}
+        self._final: set[StepError] = set()
+        # The errors of steps that have ended the function or its middleware.
+        self._escaped: list[StepError] = []
         self._active_count = 0
         self._wakes_epoch_ms: list[float] = []
-        self._has_worked = self._has_failed_call = False
+        self._has_worked = self._is_stopped = False
         self._changed: Future[None] | None = None
         # The reason why no call goes on, and the settlement or the time at which the item wakes.
         self._reason: str | None = None
@@ -100,6 +179,11 @@ class Steps:
                 self._cursor, self._entries = _read_checkpoint(item.checkpoint)
             except Exception:
                 self._reject("The checkpoint was not written by steps. Redrive it with restart.")
+        self._run = item.run or 1
+        for name in list(self._entries):
+            if self._failure_of(name).get("endedRun", self._run) != self._run:
+                self._set_failure(name, {})
+        self.is_last_attempt = item.is_last_attempt or self._has_saved_last_attempt()
 
     def is_over(self) -> bool:
         """Returns whether the function's result or error is ignored."""
@@ -110,10 +194,47 @@ class Steps:
         is_group = isinstance(error, BaseExceptionGroup) and error.subgroup(Exception) is not None
         is_error = is_group or isinstance(error, Exception)
         with self.host.lock:
-            self._end("The function has failed.", None)
-            if is_error and self._has_failed_call and not isinstance(self._ending, pb.Settle):
+            self._end(_FAILED, None)
+            overrides_sleep = is_error and not self._final.issuperset(self._escaped)
+            if overrides_sleep and not isinstance(self._ending, pb.Settle):
                 self._ending = None
             return self._ending is None
+
+    def leave(self, scope: Scope, error: BaseException) -> BaseException:
+        """A scope ends with this error. Returns it with the originals of its pending failures."""
+        if self.host.is_inherited():
+            return error
+        causes = _step_errors_in(error)
+        with self.host.lock:
+            original = self._original_of(error)
+            if scope.is_step:
+                # If a redrive runs this step again, it must not find the failure that ended it.
+                self._mark_ended(self._final.intersection(causes))
+            else:
+                self._escaped += causes
+            escaped = [it for it in causes if it in self._pending]
+            if escaped or self._ending is None:
+                self._drop_failures({*escaped, *self._pending_in(scope)})
+            return original
+
+    def amend(self, error: BaseException, settle: pb.Settle) -> pb.Settle:
+        """Returns what the saved failures make of the settlement of a failed function."""
+        sent = settle.reject if settle.HasField("reject") else settle.fail.error
+        causes = _step_errors_in(error)
+        with self.host.lock:
+            if step := next((it.step for it in self._escaped if it.step in self._used_names), None):
+                sent.step = step
+            if not causes or not self._final.issuperset(causes):
+                if self._has_saved_last_attempt() and not settle.fail.HasField("hold_key_ms"):
+                    sent.retryable = False
+                return settle
+            self._mark_ended(set(causes))
+            self._send_change("the failure of a step")
+            was_last = all(self._failure_of(it.step).get("wasLastAttempt") for it in causes)
+        if not (was_last or stands_for(error, RejectError)):
+            sent.message = cut(sent.message, 4096 - len(_REMEDY)) + _REMEDY
+        sent.retryable = False
+        return pb.Settle(reject=sent)
 
     def cursor(self) -> Any:
         if isinstance(self._ending, pb.Settle) and self._ending.HasField("reject"):
@@ -122,34 +243,42 @@ class Steps:
 
     def save(self, cursor: object) -> Flow[None]:
         text = None if cursor is None else self.encode("The cursor", cursor)
+        yield from self._save_failures()
         with self.host.lock:
             self._raise_if_over()
             self._cursor = text
         yield from self._commit("the cursor")
         self.begin_work()
 
-    def step(self, name: str, function: Callable[[str], _T]) -> Flow[_T]:
-        if (entry := self.open(name, "step")) is None:
+    def step(self, name: str, function: Callable[[str], object]) -> Flow[Any]:
+        name, entry = yield from self.open(name, "step")
+        if entry is None:
             check_option("function", function, callable(function), "callable, and take the key")
             self.begin_work()
-            self._has_worked = True
-            result = yield from self.enclose(function, self.key_of(name))
-            yield from self.put({"name": name} | ({} if result is None else {"result": result}))
+            self._has_worked, began_epoch_ms = True, self.host.now_epoch_ms()
+            with self._running(name):
+                result = yield from self.guard(name, self.enclose(function, self.key_of(name)))
+            entry = {"name": name, "durationMs": max(0, self.host.now_epoch_ms() - began_epoch_ms)}
+            yield from self.put(entry | ({} if result is None else {"result": result}))
             entry = json.loads(self._entries[name])
-        return cast(_T, entry.get("result"))
+        return entry.get("result")
 
-    def sleep(self, name: str, seconds: float) -> Flow[None]:
-        entry = self.open(name, "sleep")
-        try:
-            check_seconds("Its time", seconds)
-            check_option("Its time", seconds, seconds <= _MAX_SLEEP_SECONDS, "at most 366 days")
-        except (ValueError, OverflowError) as cause:
-            raise self.reject(f'The sleep "{name}" is not valid. {cause}.') from None
+    def sleep(self, name: str, when: float | datetime) -> Flow[None]:
+        name, entry = yield from self.open(name, "sleep")
         if entry is None:
-            until_epoch_ms = self.host.now_epoch_ms() + math.ceil(seconds * 1000)
+            until_epoch_ms = self._end_of(f'The sleep "{name}"', when, _MAX_SLEEP_DAYS)
             yield from self.put(entry := {"name": name, "untilEpochMs": until_epoch_ms})
         if entry["untilEpochMs"] > self.host.now_epoch_ms():
             raise WaitUntil(entry["untilEpochMs"])
+
+    def snooze(self, seconds: float) -> Flow[NoReturn]:
+        if self._scope().is_step:
+            raise self.reject("A snooze is inside a step or a source. Move it outside.")
+        until_epoch_ms = self._end_of("A snooze", seconds, _MAX_DELAY_DAYS)
+        self._has_worked = True
+        if self._pending:
+            yield _turn()
+        raise _Snooze(until_epoch_ms)
 
     def call(self, flow: Flow[_T]) -> Flow[_T]:
         """Runs one call of the program. If that raises `WaitUntil`, it gives the item back."""
@@ -158,59 +287,84 @@ class Steps:
                 return (yield from flow)
             except WaitUntil as wait:
                 self._wakes_epoch_ms.append(epoch_ms := wait.epoch_ms)
-            except Exception:
-                self._has_failed_call |= self._reason is None
-                raise
+                is_snooze = isinstance(wait, _Snooze)
         try:
             while True:
                 yield from self._until(lambda: self._active_count == 0)
                 yield self._pause()
+                if not is_snooze:
+                    with suppress(WaitUntil):  # Without room, the failed step runs again.
+                        yield from self._save_failures()
                 with self.host.lock:
-                    if self._active_count == 0:
+                    self._raise_if_abandoned()
+                    pending = self._pending_in(self._scope())
+                    are_saved = all(it.is_saved for it in pending.values())
+                    if self._active_count == 0 and (are_saved or is_snooze):
+                        if is_snooze:
+                            self._drop_failures(set(pending))
                         raise self._end("The item sleeps.", min(self._wakes_epoch_ms))
         finally:
             self._wakes_epoch_ms.remove(epoch_ms)  # The program may have cancelled this task.
 
-    def open(self, name: str, sort: str) -> dict[str, Any] | None:
-        """Takes a name for this attempt, and returns its saved entry."""
-        if not isinstance(name, str) or not _NAME.fullmatch(name):
-            rule = "Use 1 to 64 printable ASCII characters"
-            raise self.reject(f"The name of a {sort} is {cut(repr(name), 80)}. {rule}.")
-        if sort != "step" and _enclosing.get() is self:
+    def open(self, given: str, sort: str) -> Flow[tuple[str, dict[str, Any] | None]]:
+        """Takes a name for this attempt. Returns it and its entry, or raises its saved failure."""
+        name = SURROGATE.sub("\ufffd", given) if isinstance(given, str) else ""
+        if not 0 < len(name.encode()) <= _MAX_NAME_BYTES:
+            rule = f"Use a string of 1 to {_MAX_NAME_BYTES} bytes in UTF-8"
+            raise self.reject(f"The name of a {sort} is {cut(repr(given), 80)}. {rule}.")
+        if sort != "step" and self._scope().is_step:
             raise self.reject(f'The {sort} "{name}" is inside a step or a source. Move it outside.')
+        yield from self._save_failures()
         with self.host.lock:
             self._raise_if_over()
             if name in self._used_names:
                 raise self._reject(f'The name "{name}" is used twice. Give each step its own.')
             self._used_names.add(name)
             if name not in self._entries:
-                return None
+                return name, None
             entry: dict[str, Any] = json.loads(self._entries[name])
             if (saved := sort_of(entry)) != sort:
                 raise self._reject(f'The {sort} "{name}" was saved as a {saved}. Use another name.')
-            return entry
+            if failure := entry.get("failure"):
+                self._final.add(error := StepError(name, *(failure[it] for it in _FAILURE_FIELDS)))
+                raise error
+            return name, entry
 
     def key_of(self, name: str) -> str:
         """Identifies a step or a batch in all attempts, until a redrive restarts the item."""
+        if not _HEADER_SAFE_NAME.fullmatch(name):
+            name = f"sha256-{hashlib.sha256(name.encode()).hexdigest()}"
         return f"{self.item.ticket}.{self.item.generation}.{name}"
 
     def begin_work(self) -> None:
         """Comes before a step or a page. A closing worker lets only a step that has begun go on."""
         self._raise_if_over()
-        if self.host.is_closing() and _enclosing.get() is not self:
+        self._wait_if_full()
+        if self.host.is_closing() and not self._scope().is_step:
             raise WaitUntil(0)
+
+    def guard(self, name: str, work: Flow[_T]) -> Flow[_T]:
+        """Does the work of a step or a batch, and makes its error a pending failure."""
+        try:
+            return (yield from work)
+        except Exception as cause:
+            original = cause
+        error = step_error_of(name, original)
+        with self.host.lock:
+            self._raise_if_abandoned()
+            self._pending[error] = _PendingFailure(original, self._scope())
+        raise error
 
     def enclose(self, function: Callable[[Any], Any], argument: object) -> Flow[Any]:
         """Calls a function of the program that may not sleep, because sleeps wait for it."""
-        outer, raised = _enclosing.get(), None
-        _enclosing.set(self)
+        raised = None
         try:
-            returned = yield invoke(function, argument)
+            with Scope(self.item, self.leave, is_step=True):
+                returned = yield invoke(function, argument)
         except BaseException as error:
             raised = error
             raise
         finally:
-            _enclosing.set(outer)
             if self.host.is_inherited():
                 leave_child(raised)
         if inspect.iscoroutine(returned):
@@ -240,48 +394,164 @@ class Steps:
             return self._reject(message, code)
 
     def take_saved(self, saved: pb.Saved) -> None:
-        self.is_saving = False
+        self.is_saving, refusal = False, saved.refusal
         if not saved.HasField("refusal"):
-            self._saved_change, self._has_worked = self._sent_change, True
-            self._send_unsent()
-            self._notify()
-            return
-        self._unsent, refusal = None, saved.refusal
-        if refusal.code == "QUEUE_FULL":
-            self._end(refusal.message, self.host.now_epoch_ms() + refusal.retry_after_ms)
-        elif refusal.code == "PAYLOAD_TOO_LARGE":
-            self._reject(refusal.message, refusal.code)
+            self._has_worked = True
+        elif refusal.code == "QUEUE_FULL":
+            self._retry_epoch_ms = self.host.now_epoch_ms() + refusal.retry_after_ms
         else:
+            self._unsent = None
+            if refusal.code == "PAYLOAD_TOO_LARGE":
+                self._reject(refusal.message, refusal.code)
             self.stop()
+        self._answered_change = self._sent_change
+        self._send_unsent()
+        self._notify()
 
     def stop(self) -> None:
         """Ends the attempt, because its lease has ended or its result is of no use."""
+        self._is_stopped = True
         self._end(STOPPED, pb.Settle(release=STOPPED))
 
     def finish(self) -> pb.Settle | None:
         """The function has ended. Returns the settlement, or None if the function's own counts."""
+        self._is_stopped = True
         self._end("The function has returned.", None)
         if self._ending is None or isinstance(self._ending, pb.Settle):
             return self._ending
-        delay_ms = min(max(0, math.ceil(self._ending - self.host.now_epoch_ms())), _MAX_DELAY_MS)
+        left_ms = math.ceil(self._ending - self.host.now_epoch_ms())
+        delay_ms = min(max(0, left_ms), _MAX_DELAY_DAYS * _DAY_MS)
         return pb.Settle(sleep=pb.Sleep(delay_ms=delay_ms, has_only_looked=not self._has_worked))
+
+    def _end_of(self, subject: str, when: object, max_days: int) -> int:
+        """Returns when a wait ends, in ms since 1970. A time in the past is now."""
+        now_epoch_ms, left_ms = self.host.now_epoch_ms(), math.nan
+        if isinstance(when, datetime) and when.utcoffset() is not None:
+            left_ms = round(when.timestamp() * 1000, 3) - now_epoch_ms
+        elif isinstance(when, Real) and not isinstance(when, bool):
+            with suppress(OverflowError):
+                left_ms = float(when) * 1000
+        if not left_ms <= max_days * _DAY_MS:
+            raise self.reject(
+                f"{subject} has the time {cut(repr(when), 120)}. Use a number of seconds or a "
+                f"datetime with tzinfo, at most {max_days} days from now."
+            )
+        return now_epoch_ms + math.ceil(max(0, left_ms))
+
+    def _scope(self) -> Scope:
+        """Returns the caller's scope. A thread without the context belongs to the function."""
+        scope = _current_scope.get()
+        return scope if scope and scope.item is self.item else Scope(self.item, self.leave)
+
+    def _pending_in(self, scope: Scope) -> dict[StepError, _PendingFailure]:
+        """The function and its middleware share their failures."""
+        return {
+            error: it
+            for error, it in self._pending.items()
+            if it.scope is scope or not (it.scope.is_step or scope.is_step)
+        }
+
+    def _save_failures(self) -> Flow[None]:
+        """Comes before the caller goes on. Returns when the queue has its scope's failures."""
+        scope, waited_for = self._scope(), set[StepError]()
+        is_own_thread = scope.thread_id == threading.get_ident()
+        while True:
+            with self.host.lock:
+                self._raise_if_abandoned()
+                pending = self._pending_in(scope)
+                unsaved = {error for error, it in pending.items() if not it.is_saved}
+                if unsaved <= waited_for:
+                    for error in pending:
+                        self._record(error, is_final=not is_propagating(error, is_own_thread))
+                    if unsaved:
+                        self._failure_change = self._send_change("the failure of a step")
+                    break
+            waited_for = unsaved
+            # A scope cannot end while its own thread waits here.
+            yield _turn(0 if is_own_thread else _LINGER_SECONDS)
+        yield from self._until_saved(self._failure_change)
+        self._raise_if_abandoned()
+
+    def _record(self, error: StepError, *, is_final: bool) -> None:
+        if not self._pending[error].is_saved:
+            self._pending[error].is_saved = True
+            failure = {it: getattr(error, it) for it in _FAILURE_FIELDS}
+            self._set_failure(
+                error.step, failure | ({"wasLastAttempt": True} if self.is_last_attempt else {})
+            )
+        if is_final:
+            del self._pending[error]
+            self._final.add(error)
+
+    def _mark_ended(self, errors: set[StepError]) -> None:
+        for error in errors:
+            self._set_failure(error.step, self._failure_of(error.step) | {"endedRun": self._run})
+
+    def _drop_failures(self, errors: set[StepError]) -> None:
+        """Lets the steps of these pending failures run again in the next attempt."""
+        if saved := [it for it in errors if self._pending.pop(it).is_saved]:
+            for error in saved:
+                self._set_failure(error.step, {})
+            self._send_change("the steps")
+
+    def _original_of(self, error: BaseException) -> BaseException:
+        if isinstance(error, StepError) and error in self._pending:
+            return self._pending[error].original
+        if isinstance(error, BaseExceptionGroup):
+            members = tuple(map(self._original_of, error.exceptions))
+            if members != error.exceptions:
+                return error.derive(members).with_traceback(error.__traceback__)
+        return error
+
+    def _has_saved_last_attempt(self) -> bool:
+        """Such a save is no progress that could renew the attempts."""
+        return any(self._failure_of(it).get("wasLastAttempt") for it in self._entries)
+
+    def _failure_of(self, name: str) -> dict[str, Any]:
+        failure: dict[str, Any] = json.loads(self._entries.get(name, "{}")).get("failure", {})
+        return failure
+
+    def _set_failure(self, name: str, failure: dict[str, Any]) -> None:
+        """An empty failure removes the entry of a step. A batch keeps its pages."""
+        entry = json.loads(self._entries.get(name, "{}")) | {"name": name, "failure": failure}
+        if not failure:
+            del entry["failure"]
+        if failure or "batch" in entry:
+            self._entries[name] = encode_json(entry)
+        else:
+            self._entries.pop(name, None)
 
     def _commit(self, subject: str) -> Flow[None]:
         with self.host.lock:
             self._raise_if_over()
-            head = b"" if self._cursor is None else b'"cursor":%b,' % self._cursor
-            checkpoint = b'{%b"steps":[%b]}' % (head, b",".join(self._entries.values()))
-            if len(checkpoint) > _MAX_CHECKPOINT_BYTES:
-                raise self._reject(
-                    f"With {subject} the checkpoint has {len(checkpoint)} bytes, but at most "
-                    f"{_MAX_CHECKPOINT_BYTES} are allowed. Store large data elsewhere, and save a "
-                    "reference to it.",
-                    "PAYLOAD_TOO_LARGE",
-                )
+            change = self._send_change(subject)
+        yield from self._until_saved(change)
+
+    def _until_saved(self, change: int) -> Flow[None]:
+        yield from self._until(lambda: self._answered_change >= change)
+        self._wait_if_full()
+
+    def _wait_if_full(self) -> None:
+        """A step that has begun goes on, and its own save carries what was refused inside it."""
+        if self._retry_epoch_ms is not None and not self._scope().is_step:
+            raise WaitUntil(self._retry_epoch_ms)
+
+    def _send_change(self, subject: str) -> int:
+        """Begins to save the checkpoint, and returns the number of this change."""
+        head = b"" if self._cursor is None else b'"cursor":%b,' % self._cursor
+        checkpoint = b'{%b"steps":[%b]}' % (head, b",".join(self._entries.values()))
+        self._last_change += 1
+        if len(checkpoint) > _MAX_CHECKPOINT_BYTES:
+            self._reject(
+                f"With {subject} the checkpoint has {len(checkpoint)} bytes, but at most "
+                f"{_MAX_CHECKPOINT_BYTES} are allowed. Store large data elsewhere, and save a "
+                "reference to it.",
+                "PAYLOAD_TOO_LARGE",
+            )
+        elif not self._is_stopped:
             self._unsent = checkpoint
-            self._last_change = change = self._last_change + 1
             self._send_unsent()
-        yield from self._until(lambda: self._saved_change >= change)
+        return self._last_change
 
     def _send_unsent(self) -> None:
         if self._unsent is not None and not self.is_saving:
@@ -301,10 +571,28 @@ class Steps:
                 if self._active_count == 0:
                     self._notify()
 
+    @contextmanager
+    def _running(self, name: str) -> Iterator[None]:
+        """Reports the oldest running step whenever that changes."""
+
+        def apply(change: Callable[[str], None]) -> None:
+            with self.host.lock:
+                before = next(iter(self._running_names), "")
+                change(name)
+                oldest = next(iter(self._running_names), "")
+                if oldest != before and self._reason is None:
+                    self.host.heartbeat(self.item.delivery, step=oldest)
+
+        apply(self._running_names.append)
+        try:
+            yield
+        finally:
+            apply(self._running_names.remove)
+
     def _pause(self) -> Wait:
         """A saved entry that this attempt has not reached shows that there is another branch."""
         with self.host.lock:
-            lingers = self._has_failed_call or not self._used_names.issuperset(self._entries)
+            lingers = self._pending or not self._used_names.issuperset(self._entries)
         seconds = _LINGER_SECONDS if lingers else 0
         return Wait(lambda: time.sleep(seconds), lambda: asyncio.sleep(seconds))
 
@@ -330,7 +618,15 @@ class Steps:
         if self._reason is not None:
             raise Interrupted(self._reason)
 
+    def _raise_if_abandoned(self) -> None:
+        """`gather` leaves its other branches running when it raises."""
+        self._raise_if_over()
+        if self._scope().has_failed:
+            raise Interrupted(_FAILED)
+
     def _reject(self, message: str, code: str = "INVALID_STEP") -> Interrupted:
+        if self._reason is None:
+            self.mistake = SpillwayError(code, message)
         error = pb.ApplicationError(code=code, message=cut(message, 4096))
         return self._end(message, pb.Settle(reject=error))
 
@@ -347,6 +643,18 @@ def sort_of(entry: dict[str, Any]) -> str:
     return "batch" if "batch" in entry else "sleep" if "untilEpochMs" in entry else "step"
 
 
+def _turn(thread_seconds: float = 0) -> Wait:
+    async def iterate() -> None:
+        for _ in range(_TURN_ITERATIONS):
+            await asyncio.sleep(0)
+
+    return Wait(lambda: time.sleep(thread_seconds), iterate)
+
+
+def _step_errors_in(error: BaseException) -> list[StepError]:
+    return [it for it in explicit_causes(error) if isinstance(it, StepError)]
+
+
 def _read_checkpoint(checkpoint: bytes) -> tuple[bytes | None, dict[str, bytes]]:
     """Returns the cursor and the entries, or raises any exception."""
     saved = json.loads(checkpoint.decode())
@@ -361,6 +669,8 @@ def _is_entry(entry: Any) -> bool:
         (entry["name"], str),
         (entry.get("untilEpochMs", 0), int | float),
     ]
+    if "failure" in entry:
+        fields += [(entry["failure"][name], str) for name in _FAILURE_FIELDS]
     if "batch" in entry:
         types = {"demand": str, "id": str, "pages": int, "movedEpochMs": int | float}
         fields += [(entry["batch"][name], wanted) for name, wanted in types.items()]

@@ -45,6 +45,7 @@ from spillway._errors import (
     check_option,
     check_seconds,
     encode_error,
+    stands_for,
 )
 from spillway._steps import STOPPED
 from spillway._stream import MAX_COMMAND_BYTES, Stream, check_connection, log, socket_path
@@ -93,8 +94,8 @@ class _WorkStream(Stream):
         self._running: set[Attempt] = set()
         # The attempts of the open stream that are not settled, by delivery.
         self._unsettled: dict[int, Attempt] = {}
-        # Only the latest text of each attempt waits, because a loop may report for every row.
-        self._progress: dict[int, str] = {}
+        # Only the latest texts of each attempt wait, because a loop may report for every row.
+        self._heartbeats: dict[int, dict[str, str]] = {}
         self._is_drained = self._is_grace_over = self._is_stuck = False
         self._idle = threading.Condition(self.lock)
         self._queue: queue.SimpleQueue[Attempt | None] = queue.SimpleQueue()
@@ -109,8 +110,11 @@ class _WorkStream(Stream):
         delivery = attempt._item.delivery
         with self.lock:
             if self._unsettled.get(delivery) is attempt:
-                self._progress[delivery] = progress
-                self._sendable.notify()
+                self.heartbeat(delivery, progress=progress)
+
+    def heartbeat(self, delivery: int, **fields: str) -> None:
+        self._heartbeats.setdefault(delivery, {}).update(fields)
+        self._sendable.notify()
 
     def is_closing(self) -> bool:
         return self._stopping.is_set()
@@ -175,9 +179,9 @@ class _WorkStream(Stream):
             self._queue.put(None)
 
     def _fill(self) -> bool:
-        while self._progress:
-            delivery, progress = self._progress.popitem()
-            heartbeat = pb.Heartbeat(delivery=delivery, progress=progress)
+        while self._heartbeats:
+            delivery, fields = self._heartbeats.popitem()
+            heartbeat = pb.Heartbeat(delivery=delivery, **fields)
             self._send(pb.WorkRequest(commands=[{"heartbeat": heartbeat}]))
         if self._stopping.is_set():
             return not self._is_drained or bool(self._unsettled)
@@ -255,7 +259,7 @@ class _WorkStream(Stream):
         for attempt in self._unsettled.values():
             attempt._cancel()
         self._unsettled.clear()
-        self._progress.clear()
+        self._heartbeats.clear()
         self._credit = 0
 
     def _start_threads(self, attempts: list[Attempt]) -> None:
@@ -290,7 +294,7 @@ class _WorkStream(Stream):
         """Runs the middleware in the function's thread, whose connections it may have to close."""
         if self._middleware is None:
             return self._call(attempt, request)
-        with ExitStack() as stack:
+        with attempt._scope(), ExitStack() as stack:
             around: Any = self._middleware(request, attempt)
             if hasattr(around, "__aenter__") and not hasattr(around, "__enter__"):
                 # A wrapper can hide that the function is async.
@@ -304,15 +308,16 @@ class _WorkStream(Stream):
 
     async def _run_async(self, attempt: Attempt, request: Any) -> Any:
         if self._middleware is None:
-            return await resolve(attempt._handler.function(request))
+            return await self._call_async(attempt, request)
         async with AsyncExitStack() as stack:
+            stack.enter_context(attempt._scope())
             around = self._middleware(request, attempt)
             if isinstance(around, AbstractAsyncContextManager):
                 await stack.enter_async_context(around)
             else:
                 stack.enter_context(around)
             stack.push(self._leave_if_forked)
-            return await resolve(attempt._handler.function(request))
+            return await self._call_async(attempt, request)
         return None  # The middleware has suppressed an exception.
 
     def _leave_if_forked(self, _: object, error: BaseException | None, __: object) -> None:
@@ -322,18 +327,21 @@ class _WorkStream(Stream):
 
     def _call(self, attempt: Attempt, request: Any) -> Any:
         """Calls the function in this thread. The event loop awaits an awaitable that it returns."""
-        if (
-            not inspect.isawaitable(returned := attempt._handler.function(request))
-            or self.is_inherited()
-        ):
+        with attempt._scope():
+            returned = attempt._handler.function(request)
+        if not inspect.isawaitable(returned) or self.is_inherited():
             return returned
 
         async def finish() -> Any:
-            with self._interruptible(attempt):
+            with self._interruptible(attempt), attempt._scope():
                 return await resolve(returned)
 
         attempt._thread_id = 0
         return await_in_thread(finish(), self._loop)
+
+    async def _call_async(self, attempt: Attempt, request: Any) -> Any:
+        with attempt._scope():
+            return await resolve(attempt._handler.function(request))
 
     @contextmanager
     def _interruptible(self, attempt: Attempt) -> Iterator[None]:
@@ -398,24 +406,32 @@ class _WorkStream(Stream):
                 _forks.leave_child(error)
             if attempt.cancelled.is_set():
                 settle = pb.Settle(release=STOPPED)
-            elif isinstance(error, RejectError):
-                settle = pb.Settle(reject=encode_error(error))
-            elif isinstance(error, RetryableError):
-                fail = pb.Fail(
-                    error=encode_error(error),
-                    delay_ms=error.delay_ms,
-                    hold_key_ms=error.hold_key_ms,
-                )
-                settle = pb.Settle(fail=fail)
             else:
-                message = "Attempt %d at item %s of the %s failed."
-                log.exception(message, attempt.number, attempt.ticket, self.title)
-                settle = pb.Settle(fail=pb.Fail(error=encode_error(error)))
+                settle = self._settlement_of(attempt, error)
+        if attempt._steps is not None and (mistake := attempt._steps.mistake):
+            log.error("Item %s of the %s is dead. %s", attempt.ticket, self.title, mistake)
         with self.lock:
             self._running.remove(attempt)
             self._settle(attempt, attempt._finish() or settle)
             self._sendable.notify()
             self._idle.notify()
+
+    def _settlement_of(self, attempt: Attempt, error: BaseException) -> pb.Settle:
+        sent = encode_error(error)
+        if isinstance(error, RejectError):
+            settle = pb.Settle(reject=sent)
+        elif isinstance(error, RetryableError):
+            fail = pb.Fail(error=sent, delay_ms=error.delay_ms, hold_key_ms=error.hold_key_ms)
+            settle = pb.Settle(fail=fail)
+        else:
+            settle = pb.Settle(fail=pb.Fail(error=sent))
+        if attempt._steps is not None:
+            settle = attempt._steps.amend(error, settle)
+        if not stands_for(error, RejectError, RetryableError):
+            message = "Attempt %d at item %s of the %s failed.%s"
+            end = f" The item is dead: {settle.reject.message}" if settle.HasField("reject") else ""
+            log.error(message, attempt.number, attempt.ticket, self.title, end, exc_info=error)
+        return settle
 
     def _settle(self, attempt: Attempt, settle: pb.Settle) -> None:
         """Sends the attempt's first settlement, as soon as no save is in flight."""

@@ -15,7 +15,7 @@ from typing import Any, Self, cast
 
 from spillway._attempt import Attempt
 from spillway._demand import AsyncDemand, Demand, _Demand
-from spillway._errors import RejectError, SpillwayError, check_seconds
+from spillway._errors import RejectError, SpillwayError, check_seconds, stands_for
 from spillway._flows import Flow, Wait, run, run_async
 from spillway._producer import Call, Entry, Producer
 from spillway._steps import sort_of
@@ -100,6 +100,7 @@ class Environment:
         Raises:
             Exception: The first that a function has raised, other than `RejectError`. The other
                 items have run, and the failed one waits for the next run, unless it is dead.
+            SpillwayError: A mistake in the use of steps has made an item dead.
         """
         run(self._advance(0))
 
@@ -232,6 +233,8 @@ class _Runner(_WorkStream):
             batch=item.batch_id,
             checkpoint=item._checkpoint,
             generation=item._generation,
+            run=item._run,
+            created_epoch_ms=item._created_epoch_ms,
             traceparent=add.traceparent,
             deadline_ms=add.deadline_ms or None,
             scheduled_epoch_ms=add.run_at_epoch_ms or None,
@@ -287,9 +290,11 @@ class _Runner(_WorkStream):
             try:
                 yield settle
             except BaseException as error:
-                is_unexpected = attempt._fail(error) and not isinstance(error, RejectError)
+                is_unexpected = attempt._fail(error) and not stands_for(error, RejectError)
                 self.error = error if is_unexpected else None
                 raise
+        if attempt._steps is not None:
+            self.error = attempt._steps.mistake or self.error
 
     @contextmanager
     def _interruptible(self, attempt: Attempt) -> Iterator[None]:
@@ -346,6 +351,7 @@ def _route_of(contract: pb.Contract) -> tuple[str, str, str]:
 
 
 def _results_in(checkpoint: bytes | None) -> set[str]:
-    """Returns the names of the steps and batches that have ended."""
+    """Returns the names of the steps and batches that have succeeded."""
     entries = json.loads(checkpoint)["steps"] if checkpoint else []
-    return {it["name"] for it in entries if sort_of(it) == "step" or "result" in it}
+    ended = (it for it in entries if sort_of(it) == "step" or "result" in it)
+    return {it["name"] for it in ended if "failure" not in it}

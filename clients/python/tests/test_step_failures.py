@@ -1,0 +1,283 @@
+"""What a job remembers of a step that has failed, and when it is retried."""
+
+import asyncio
+import json
+import pickle
+import threading
+from collections.abc import AsyncIterator, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import asynccontextmanager, contextmanager, suppress
+from dataclasses import dataclass, field
+from typing import Any
+
+import pytest
+from rig import WAIT_SECONDS, Rig, eventually
+
+from spillway import Attempt, Demand, RejectError, StepError, Worker, current_attempt
+from spillway.testing import AddedItem, Environment
+
+jobs = Demand("jobs")
+
+
+@dataclass
+class Story:
+    """One item with three attempts, and the steps that have run."""
+
+    environment: Environment
+    ran: list[str] = field(default_factory=list)
+
+    def passes(self, key: str) -> None:
+        self.ran.append(key.split(".")[-1])
+
+    def fails(self, key: str) -> None:
+        self.passes(key)
+        raise ConnectionError("It is down.")
+
+    def run(self, function: Any, middleware: Any = None) -> AddedItem:
+        self.environment.workers.append(worker := Worker(middleware=middleware))
+        worker.capability("jobs")(function)
+        jobs.add(None)
+        return self.go_on()
+
+    def go_on(self) -> AddedItem:
+        for _ in range(10):
+            with suppress(ConnectionError, StepError, ExceptionGroup):
+                self.environment.advance(60)
+        return self.environment.added(jobs)[0]
+
+
+@pytest.fixture
+def story() -> Iterator[Story]:
+    with Environment(max_attempts=3) as environment:
+        yield Story(environment)
+
+
+def test_every_attempt_catches_the_same_error_of_a_step_that_ran_once(story: Story) -> None:
+    seen = []
+
+    def charge(key: str) -> None:
+        story.passes(key)
+        raise RejectError("DECLINED", "€" * 100) from KeyError()
+
+    def work(_: None) -> None:
+        try:
+            current_attempt().step("charge", charge)
+        except StepError as error:
+            copy = pickle.loads(pickle.dumps(error))
+            seen.append((copy.step, copy.name, copy.code, copy.message, error.__cause__))
+        current_attempt().sleep("rest", 1)
+
+    item = story.run(work)
+    failure = {"name": "RejectError", "code": "DECLINED", "message": "€" * 85}
+    assert (item.state, story.ran) == ("done", ["charge"])
+    assert seen == [("charge", *failure.values(), None)] * 2
+    assert json.loads(item._checkpoint or "")["steps"][0] == {"name": "charge", "failure": failure}
+
+
+def test_a_middleware_gets_the_original_error_and_its_step_forfeits_no_retry(story: Story) -> None:
+    @contextmanager
+    def notifying(_: None, job: Attempt) -> Iterator[None]:
+        try:
+            yield
+        except ConnectionError as error:
+            assert error.__context__ is None
+            job.step("notify", story.passes)
+            raise
+
+    def work(_: None) -> None:
+        current_attempt().step("outer", lambda _: current_attempt().step("bad", story.fails))
+
+    story.run(work, notifying)
+    assert story.ran == ["bad", "notify", "bad", "bad"]
+
+
+def test_a_saved_failure_kills_the_job_and_a_redrive_forgets_only_that(
+    story: Story, caplog: pytest.LogCaptureFixture
+) -> None:
+    def inside(_: str) -> None:
+        try:
+            current_attempt().step("bad", story.fails)
+        finally:
+            current_attempt().step("clean", story.passes)
+
+    def work(_: None) -> None:
+        job = current_attempt()
+        with suppress(StepError):
+            job.step("handled", story.fails)
+        try:
+            job.step("outer", inside)
+        except StepError as error:
+            job.step("notify", story.passes)
+            raise ConnectionError from error
+
+    item = story.run(work)
+    assert (item.state, item.attempts) == ("dead", 1)
+    assert "is_last_attempt" in str(item.outcome) and "in fails" in caplog.text
+    jobs.redrive_many(all=True)
+    story.go_on()
+    assert story.ran == ["handled", "bad", "clean", "notify", "bad"]
+
+
+def test_a_fallback_that_fails_is_retried(story: Story) -> None:
+    def work(_: None) -> None:
+        try:
+            current_attempt().step("first", story.fails)
+        except StepError:
+            current_attempt().step("second", story.fails)
+
+    story.run(work)
+    assert story.ran == ["first", "second", "second", "second"]
+
+
+def test_a_last_attempt_that_has_saved_a_failure_stays_the_last(story: Story) -> None:
+    def work(_: None) -> None:
+        job = current_attempt()
+        try:
+            job.step("bad", story.fails)
+        except StepError:
+            if job.is_last_attempt:
+                job.sleep("rest", 1)
+                job.step("notify", story.fails)
+            raise
+
+    assert story.run(work).state == "dead"
+    assert story.ran == ["bad", "bad", "bad", "notify"]
+
+
+def test_a_snooze_tries_a_failed_step_again_without_an_attempt(story: Story) -> None:
+    async def work(_: None) -> None:
+        job = current_attempt()
+        try:
+            await job.step_async("bad", story.fails if len(story.ran) < 5 else story.passes)
+        except StepError:
+            await job.snooze_async(1)
+
+    assert (story.run(work).state, len(story.ran)) == ("done", 6)
+
+
+@pytest.mark.parametrize("how", ["gather", "nested", "TaskGroup", "async with", "middleware"])
+def test_a_failure_is_retried_although_another_task_has_further_steps(
+    story: Story, how: str
+) -> None:
+    tasks: list[asyncio.Task[None]] = []
+
+    async def branch(name: str) -> None:
+        await current_attempt().step_async(f"{name} 1", lambda _: asyncio.sleep(0))
+        await current_attempt().step_async(name, story.fails if name == "bad" else story.passes)
+
+    async def nested(depth: int) -> None:
+        await asyncio.gather(nested(depth - 1) if depth else branch("bad"))
+
+    @asynccontextmanager
+    async def slow_cleanup(*_: object) -> AsyncIterator[None]:
+        try:
+            yield
+        finally:
+            await asyncio.wait(tasks)
+
+    async def work(_: None) -> None:
+        if how == "nested":
+            await asyncio.gather(nested(4), many_steps())
+        if how == "TaskGroup":
+            async with asyncio.TaskGroup() as group:
+                tasks[:] = map(group.create_task, map(branch, ("bad", "good")))
+        tasks[:] = map(asyncio.create_task, map(branch, ("bad", "good")))
+        if how == "async with":
+            async with slow_cleanup():
+                await asyncio.gather(*tasks)
+        await asyncio.gather(*tasks)
+
+    async def many_steps() -> None:
+        for number in range(20):
+            await asyncio.sleep(0)
+            await current_attempt().step_async(str(number), str)
+
+    assert story.run(work, slow_cleanup if how == "middleware" else None).state == "dead"
+    assert (story.ran.count("bad"), "good" in story.ran) == (3, how == "async with")
+
+
+@pytest.mark.parametrize("in_task", [False, True])
+def test_a_step_after_collected_exceptions_makes_them_final(story: Story, in_task: bool) -> None:
+    async def work(_: None) -> None:
+        step = current_attempt().step_async
+        errors: Any = await asyncio.gather(step("bad", story.fails), return_exceptions=True)
+        undo = step("undo", story.passes)
+        await (asyncio.create_task(undo) if in_task else undo)
+        raise errors[0]
+
+    assert (story.run(work).state, story.ran) == ("dead", ["bad", "undo"])
+
+
+@pytest.mark.demand(retry={"maxAttempts": 3, "backoff": {"initial": "100ms"}})
+@pytest.mark.parametrize(
+    ("threads", "names"), [(2, ["bad", "good"]), (2, ["good", "bad"]), (1, ["bad", "good"])]
+)
+def test_a_failure_is_retried_although_its_pool_runs_further_steps(
+    rig: Rig, threads: int, names: list[str]
+) -> None:
+    story = Story(Environment())
+
+    def work(_: None) -> None:
+        job = current_attempt()
+
+        def branch(name: str) -> None:
+            if name == "good":
+                eventually(lambda: job._steps and job._steps._pending)
+            job.step(name, story.fails if name == "bad" else story.passes)
+            job.step("further", story.passes)
+
+        with ThreadPoolExecutor(threads) as pool:
+            for future in [pool.submit(branch, it) for it in names]:
+                future.result()
+
+    rig.work(work)
+    error = rig.demand().add(None).outcome(WAIT_SECONDS).error
+    assert error and (error.code, error.message) == ("ConnectionError", "It is down.")
+    assert story.ran == ["bad", "good", "further", "bad", "bad"]
+
+
+@pytest.mark.parametrize("how", ["except", "exception()", "in the branch"])
+def test_a_reaction_to_a_failure_in_a_pool_makes_it_final(story: Story, how: str) -> None:
+    def work(_: None) -> None:
+        job = current_attempt()
+
+        def branch() -> None:
+            try:
+                job.step("bad", story.fails)
+            finally:
+                if how == "in the branch":
+                    job.step("undo", story.passes)
+
+        with ThreadPoolExecutor(1) as pool:
+            if (future := pool.submit(branch)).exception() and how == "exception()":
+                job.step("undo", story.passes)
+            try:
+                future.result()
+            except StepError:
+                if how == "except":
+                    pool.submit(lambda: job.step("undo", story.passes)).result()
+                raise
+
+    assert (story.run(work).state, story.ran) == ("dead", ["bad", "undo"])
+
+
+def test_a_redrive_lets_a_failed_batch_go_on_from_its_page(story: Story) -> None:
+    children, is_repaired = Demand("children"), threading.Event()
+
+    def page(after: int | None) -> tuple[list[int], int | None]:
+        if after and not is_repaired.is_set():
+            story.fails("source")
+        return ([2], None) if after else ([1], 1)
+
+    def work(_: None) -> None:
+        try:
+            current_attempt().batch("all", children, page)
+        except StepError:
+            current_attempt().sleep("rest", 1)
+            raise
+
+    assert (story.run(work).state, story.ran) == ("dead", ["source"])
+    is_repaired.set()
+    jobs.redrive_many(all=True)
+    story.environment.run()
+    assert [it.request for it in story.environment.added(children)] == [1, 2]
