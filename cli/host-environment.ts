@@ -6,6 +6,8 @@ import type { StateRoots } from "./up/index.ts";
 /** The values that the command reads from its process, once at the start, and passes down. */
 export interface HostEnvironment {
   readonly environment: { readonly PATH: string; readonly HOME: string };
+  /** All variables. Only the programs of `up` get them. */
+  readonly shellEnvironment: ProcessView["env"];
   readonly stateRoots: StateRoots;
   /** Whether to use colours on standard output. */
   readonly colour: boolean;
@@ -37,6 +39,7 @@ export function readHostEnvironment({ env, argv, cwd, isTerminal }: ProcessView)
   const stateHome = env["XDG_STATE_HOME"];
   return {
     environment: { PATH: env["PATH"] ?? "/usr/bin:/bin", HOME },
+    shellEnvironment: env,
     stateRoots: {
       ...(hasRuntimeFolder ? { runtimeFolder } : {}),
       temporaryFolder: tmpdir(),

@@ -27,7 +27,7 @@ const env = z
   })
   .meta({
     description:
-      "Environment variables of the program. It also gets PATH, HOME, PORT and those that name its sidecar, and no others.",
+      "Environment variables of the program. They replace those that it inherits from the shell.",
     maxProperties: 128,
   });
 
@@ -44,9 +44,10 @@ const app = z
       .array(z.string().min(1).max(4_096).meta({ description: "The program, or an argument." }))
       .min(1)
       .max(128)
+      .optional()
       .meta({
         description:
-          "The program and its arguments, as a list. It is started in this folder and without a shell. `node` is the one that runs `spillway up`.",
+          "The program and its arguments, as a list. It is started in this folder and without a shell. `node` is the one that runs `spillway up`. Without it, only the sidecar runs, and you start the program yourself.",
       }),
     replicas: z
       .int()

@@ -65,6 +65,7 @@ export async function runUp(
       folder,
       output,
       environment: host.environment,
+      shellEnvironment: host.shellEnvironment,
       stateRoots: host.stateRoots,
       ownCommand: host.ownCommand,
       reliefs: flags.relief,

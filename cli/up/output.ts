@@ -26,6 +26,8 @@ export interface ReadySummary {
     /** `http://127.0.0.1:8080`; absent for programs without a port. */
     readonly url?: string;
     readonly socketPath: string;
+    /** Only for an app without a command: the variables with which the user starts it. */
+    readonly variables?: Readonly<Record<string, string>> | undefined;
     /** The URL of its Redis listener, or the socket if that has no port. */
     readonly redis?: string;
     /** The startup step that the program has not completed yet, as a clause. */
@@ -122,12 +124,18 @@ function formatReady(summary: ReadySummary, strong: (text: string) => string): s
     const late = waitsFor === undefined ? "" : `  (${waitsFor})`;
     return `  ${strong(name.padEnd(width))}  ${(url ?? "-").padEnd(urlWidth)}  ${addresses}${late}`;
   });
+  const manual = summary.programs.flatMap(({ name, variables }) => {
+    if (variables === undefined) return [];
+    const assignments = Object.entries(variables).map(([key, value]) => `${key}=${value}`);
+    return `  start ${name} yourself, with ${assignments.join(" ")}`;
+  });
   const { state, consoleUrl } = summary;
   const hint =
     state?.isNamed === false ? "  (set `name` in apps.yaml before the folder moves)" : "";
   return [
     strong("ready"),
     ...rows,
+    ...manual,
     ...(state === undefined ? [] : [`  state: ${state.path}${hint}`]),
     ...summary.notes.map((note) => `  note: ${note}`),
     "",

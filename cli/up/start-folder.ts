@@ -70,8 +70,10 @@ export interface UpOptions {
   /** The path as the user gave it. */
   readonly folder: string;
   readonly output: Output;
-  /** The PATH and HOME for programs and for `buf`. */
+  /** The PATH and HOME for programs, for sidecars and for `buf`. */
   readonly environment: CompilerEnvironment;
+  /** The variables that programs inherit. */
+  readonly shellEnvironment: RunContext["shellEnvironment"];
   readonly stateRoots: StateRoots;
   /** How the user invokes this command, for the commands that are printed. */
   readonly ownCommand: string;
@@ -128,6 +130,7 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
     runId,
     sessionSeed: persistentFolder && outlivesRun(loaded) ? persistentSeed(persistentFolder) : runId,
     environment: options.environment,
+    shellEnvironment: options.shellEnvironment,
     nodePath: process.execPath,
     sidecarCommand: options.sidecarCommand ?? ownSidecarCommand(),
     discovery: await reserveDiscoveryPort(Math.random),
@@ -297,6 +300,7 @@ async function awaitReliefNodes(replicas: readonly Replica[]): Promise<void> {
 async function awaitProgramPorts(replicas: readonly Replica[]): Promise<void> {
   const deadlineMs = performance.now() + programReadyMs;
   for (const { plan } of replicas) {
+    if (plan.programProcess === undefined) continue;
     while (plan.port !== undefined && performance.now() < deadlineMs) {
       if (!(await isPortFree(plan.port))) break;
       await delay(programPollMs);

@@ -11,7 +11,7 @@ import { refuse } from "./refuse.ts";
 import { SignIn } from "./sign-in.ts";
 
 const port = Number(requiredVariable("PORT"));
-const host = process.env["HOST"] ?? "127.0.0.1";
+const host = process.env["LISTEN_HOST"] ?? "127.0.0.1";
 
 CML.Config.onWarning((warning) => console.error(`${warning.code}: ${warning.message}`));
 

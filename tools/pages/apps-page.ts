@@ -50,7 +50,7 @@ The \`labels\` are those of the pod: selectors of [Demands, Capabilities and Ses
 
 ## What a program gets
 
-The program runs in the folder of \`apps.yaml\`, with these variables and no others:
+The program runs in the folder of \`apps.yaml\`. It inherits the variables of your shell, and these replace them:
 
 | variable | value |
 |---|---|
@@ -61,8 +61,13 @@ The program runs in the folder of \`apps.yaml\`, with these variables and no oth
 | \`PORT\` | where the program has to listen, at 127.0.0.1; only with \`port\` |
 | those of \`env\` | as they are written there |
 
-Variables of your shell are not passed on: with \`SESSION_SECRET=… spillway up .\` the program has no \`SESSION_SECRET\`. Write it under
-\`env\`, or into a file that the program reads.
+\`PORT\` and the three \`SPILLWAY_\` variables describe one replica, so they are never inherited. A sidecar inherits only \`PATH\` and \`HOME\`.
+
+## An app without a command
+
+Such an app gets only its sidecar. \`up\` prints \`SPILLWAY_SOCKET\`, and \`PORT\` and the Redis variables if the app has them. You
+[start the program yourself](../start/everyday-loop.md#scripts-and-debuggers) with these, as the same user. \`env\`, \`restart\` and
+\`--watch\` do not apply to it.
 
 ## When a program exits
 

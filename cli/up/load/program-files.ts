@@ -37,12 +37,12 @@ export class ProgramFiles {
     if (this.#pathsOf(program).includes(path)) return true;
     const isOfAnother = this.#programs.some((it) => this.#pathsOf(it).includes(path));
     if (isOfAnother && !mayBeImported(path, sources)) return false;
-    const executable = basename(program.command[0] ?? "");
+    const executable = basename(program.command?.[0] ?? "");
     const language = languages.find(({ interpreter }) => interpreter.test(executable));
     return (language?.source ?? anySource).test(path);
   }
 
-  #pathsOf({ command }: Program): string[] {
+  #pathsOf({ command = [] }: Program): string[] {
     return command.map((word) => relative(this.#folder, resolve(this.#folder, word)));
   }
 }

@@ -33,6 +33,8 @@ const programSchema = z.object({
   nodeId: z.string(),
   /** Absent while the program waits for a restart, and after it has finished. */
   process: processSchema.optional(),
+  /** Its app has no command, so `up` knows nothing of its process. */
+  isManual: z.boolean().optional(),
   /** It has exited and is not restarted. */
   isFinished: z.boolean().default(false),
   port: z.int().optional(),

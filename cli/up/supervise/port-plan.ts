@@ -62,9 +62,10 @@ export async function planPorts(
   const taken = new Set(apps.flatMap(({ app }) => (app.port === undefined ? [] : [app.port])));
   const plan = new Map<string, readonly number[]>();
   for (const located of apps) {
-    const { port, replicas, name } = located.app;
+    const { port, replicas, name, command } = located.app;
     if (port === undefined || replicas === 0) continue;
-    if (!(await isFree(port))) throw portInUse(located, port);
+    // A program that the user starts may be listening already.
+    if (command !== undefined && !(await isFree(port))) throw portInUse(located, port);
     const ports = [port, ...(await takePorts(replicas - 1, port + 1, { taken, isFree }))];
     if (ports.length < replicas) throw portInUse(located, port);
     plan.set(name, ports);

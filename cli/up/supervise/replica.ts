@@ -42,6 +42,8 @@ export interface ReplicaPlan {
   readonly paths: ReplicaPaths;
   /** Undefined for a node without a program. */
   readonly programProcess: ProcessPlan | undefined;
+  /** Only for an app without a command: the variables with which the user starts its program. */
+  readonly manualVariables?: Readonly<Record<string, string>>;
   readonly sidecarProcess: ProcessPlan;
 }
 
@@ -158,6 +160,7 @@ export class Replica {
       nodeId: plan.nodeId,
       process: program?.process,
       port: plan.port,
+      ...(plan.manualVariables && { isManual: true }),
       isFinished: this.#isFinished,
       restarts: program?.restarts ?? 0,
       lastEnd: program?.lastEnd,

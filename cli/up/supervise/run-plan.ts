@@ -28,6 +28,8 @@ export interface RunContext extends RunFolders {
   readonly up: ProcessIdentity;
   /** The PATH and HOME of `up` itself. */
   readonly environment: { readonly PATH: string; readonly HOME: string };
+  /** The variables that programs inherit. */
+  readonly shellEnvironment: ProcessPlan["environment"];
   /** The Node executable that runs `up`. */
   readonly nodePath: string;
   /** The command of a sidecar, without `--config FILE --parent-pipe 0`. */
@@ -59,11 +61,11 @@ export function planReplicas(
 ): readonly ReplicaPlan[] {
   return apps.flatMap((located) => {
     const { app } = located;
-    const executable = locateCommand(located, context);
+    const command = locateCommand(located, context);
     return Array.from({ length: app.replicas }, (_, replica) => {
       const port = ports.get(app.name)?.[replica];
       const redisPort = redisPorts.get(app.name)?.[replica];
-      return planReplica({ app, replica, port, redisPort, executable }, context);
+      return planReplica({ app, replica, port, redisPort, command }, context);
     });
   });
 }
@@ -127,6 +129,7 @@ function sidecarProcess(
     command: [...context.sidecarCommand, "--config", configFile, "--parent-pipe", "0", ...redis],
     descriptor,
     folder: context.stateFolder,
+    // It inherits nothing else: secrets and NODE_OPTIONS in the shell are meant for the programs.
     environment: {
       PATH: programPath(context),
       HOME: context.environment.HOME,
@@ -145,15 +148,20 @@ function planReplica(
     readonly replica: number;
     readonly port: number | undefined;
     readonly redisPort: number | undefined;
-    readonly executable: string;
+    readonly command: ProcessPlan["command"] | undefined;
   },
   context: RunContext,
 ): ReplicaPlan {
-  const { app, replica, port, redisPort, executable } = one;
+  const { app, replica, port, redisPort, command } = one;
   const name = `${app.name}-${replica}`;
   const paths = replicaPaths(context, name);
   const { HOME } = context.environment;
   const PATH = programPath(context);
+  const redis = redisPort === undefined ? {} : redisVariables(paths.redisSocket, redisPort);
+  const own = {
+    SPILLWAY_SOCKET: paths.appSocket,
+    ...(port !== undefined && { PORT: String(port) }),
+  };
   return {
     program: app.name,
     replica,
@@ -164,18 +172,11 @@ function planReplica(
     redisPort,
     isRelief: false,
     paths,
-    programProcess: {
-      command: [executable, ...app.command.slice(1)],
+    ...(command === undefined && { manualVariables: { ...own, ...redis } }),
+    programProcess: command && {
+      command,
       folder: context.folder.path,
-      // Nothing else is inherited: apps.yaml lists a program's environment.
-      environment: {
-        ...(redisPort === undefined ? {} : redisVariables(paths.redisSocket, redisPort)),
-        ...app.env,
-        PATH,
-        HOME,
-        SPILLWAY_SOCKET: paths.appSocket,
-        ...(port === undefined ? {} : { PORT: String(port) }),
-      },
+      environment: { ...inheritedVariables(context), ...redis, ...app.env, PATH, HOME, ...own },
       holdsPipe: false,
       restart: app.restart,
     },
@@ -183,11 +184,23 @@ function planReplica(
   };
 }
 
-function locateCommand({ app, document, path }: LocatedApp, context: RunContext): string {
-  const [command = ""] = app.command;
+/** These describe one replica, so the shell's values belong to another one, or to another run. */
+const replicaVariables = ["SPILLWAY_SOCKET", "SPILLWAY_REDIS_SOCKET", "SPILLWAY_REDIS_URL", "PORT"];
+
+function inheritedVariables({ shellEnvironment }: RunContext): ProcessPlan["environment"] {
+  const variables = Object.entries(shellEnvironment);
+  return Object.fromEntries(variables.filter(([name]) => !replicaVariables.includes(name)));
+}
+
+function locateCommand(
+  { app, document, path }: LocatedApp,
+  context: RunContext,
+): ProcessPlan["command"] | undefined {
+  if (app.command === undefined) return undefined;
+  const [command = "", ...args] = app.command;
   const where = { folder: context.folder.path, searchPath: programPath(context) };
   const executable = findExecutable(command, where);
-  if (executable !== undefined) return executable;
+  if (executable !== undefined) return [executable, ...args];
   const reason = command.includes("/") ? "is not an executable file" : "was not found on PATH";
   const problem = `"${command}" ${reason} (app ${app.name})`;
   const remedy = "Install it, or write the path of the program.";

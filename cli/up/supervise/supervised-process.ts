@@ -26,7 +26,7 @@ export interface ProcessPlan {
   /** The absolute path of the executable, and its arguments. */
   readonly command: readonly [string, ...string[]];
   readonly folder: string;
-  readonly environment: Readonly<Record<string, string>>;
+  readonly environment: Readonly<Record<string, string | undefined>>;
   /** Keeps a pipe to the child's standard input open. It closes when `up` exits. */
   readonly holdsPipe: boolean;
   /** A descriptor of `up` that the child gets as its descriptor 3. @default none */

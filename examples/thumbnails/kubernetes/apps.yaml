@@ -29,7 +29,7 @@ spec:
           image: spillway-example:0.1.0
           args: [/app/web.js]
           env:
-            - { name: HOST, value: 0.0.0.0 }
+            - { name: LISTEN_HOST, value: 0.0.0.0 }
             - { name: PORT, value: "8080" }
             - { name: GRACE_SECONDS, value: "25" }
           ports:

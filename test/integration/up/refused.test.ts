@@ -28,6 +28,7 @@ async function refusalAt(places: UpFolders): Promise<string> {
     output: createOutput({ form: "text", colour: false, write: () => true, nowEpochMs: Date.now }),
     environment: { PATH: process.env["PATH"] ?? "", HOME: process.env["HOME"] ?? "" },
     stateRoots: rootsOf(places),
+    shellEnvironment: {},
     ownCommand: "spillway",
     reliefs: 1,
     signal: new AbortController().signal,

@@ -1,7 +1,7 @@
 /** `spillway up` as it ships, with real programs and a fake sidecar: what is tested is `up`. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { stringify } from "yaml";
 import { nameFolder } from "../../../cli/up/folder-name.ts";
 import { memoryFolderOf } from "../../../cli/up/state/state-folder.ts";
@@ -19,6 +19,8 @@ import {
 } from "../../support/up-folder.ts";
 import { spillway, UpProcess } from "../../support/up-process.ts";
 
+const ofOneReplica = ["SPILLWAY_SOCKET", "SPILLWAY_REDIS_SOCKET", "SPILLWAY_REDIS_URL", "PORT"];
+
 describe("spillway up", () => {
   let up: UpProcess & UpFolders;
   let port = 0;
@@ -29,15 +31,25 @@ describe("spillway up", () => {
     port = await reservePort();
     const apps = [{ ...twoApps[0], port, replicas: 2, env: { COLOUR: "blue" } }, twoApps[1]];
     const files = { "tier.yaml": stringify(tierManifest()) };
+    for (const name of ["SECRET", "COLOUR", ...ofOneReplica]) vi.stubEnv(name, "of the shell");
     up = await startUp({ apps, files }, atEnd);
+    vi.unstubAllEnvs();
   });
   afterAll(async () => {
     for (const end of ends) await end();
   });
 
-  test("gives each program only its own env and Spillway's four variables", async () => {
+  test("passes the shell's variables to programs, but neither stale ones nor any to sidecars", async () => {
+    const { env } = await eventually(() => factsOf(up.folder, "worker-0"));
+    const inherited = Object.keys(env).filter((name) => env[name] === "of the shell");
+    expect(inherited.sort()).toEqual(["COLOUR", "SECRET"]);
+    const ofSidecar = readFileSync(`/proc/${up.sidecarPidOf("worker-0")}/environ`, "utf8");
+    expect(ofSidecar).not.toContain("of the shell");
+  });
+
+  test("gives each program its own env and Spillway's variables, whatever the shell has", async () => {
     const { env } = factsOf(up.folder, "web-0");
-    expect(Object.keys(env).sort()).toEqual(["COLOUR", "HOME", "PATH", "PORT", "SPILLWAY_SOCKET"]);
+    expect(env["COLOUR"]).toBe("blue");
     expect(env["PATH"]?.split(":")[0]).toBe(dirname(process.execPath));
     expect(env["PORT"]).toBe(String(port));
     expect(env["SPILLWAY_SOCKET"]).toBe(up.program("web-0").sidecar.socketPath);

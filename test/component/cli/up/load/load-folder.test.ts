@@ -339,10 +339,10 @@ describe("refusals name file, line, column, field and what is wrong", () => {
       /^FOLDER\/capability\.yaml:17:11: spec\.deliver\.port is 9000, .* \(FOLDER\/apps\.yaml:8\)/,
     ],
     [
-      "a program without a command",
-      { apps: [{ name: "web", labels: {} }] },
+      "a program without a name",
+      { apps: [{ command: ["node"], labels: {} }] },
       "APPS_INVALID",
-      /^FOLDER\/apps\.yaml:2:5: apps\[0\]\.command is missing\./,
+      /^FOLDER\/apps\.yaml:2:5: apps\[0\]\.name is missing\./,
     ],
     [
       "two programs of one name",
