@@ -66,6 +66,7 @@ export class OpsServer {
     refuseWebPages(this.app);
     this.#refuseForgedPosts();
     this.#peers();
+    this.#restarts();
     this.app.get("/v1/version", async () => ({ version: components.version }));
     this.app.get("/v1/readiness", async () => components.node.readiness());
     this.app.get("/v1/reliefs", async () => ({ reliefs: components.node.reliefs?.() ?? [] }));
@@ -144,6 +145,20 @@ export class OpsServer {
       const detail = "This listener changes something only with the header Spillway-Ops: 1.";
       return sendProblem(reply, { code: "FORBIDDEN", detail });
     });
+  }
+
+  /** Only for `spillway up`. In a pod, the end of a restart would undo the operator's quiesce. */
+  #restarts(): void {
+    for (const phase of ["begin", "end"]) {
+      this.app.post(`/v1/restart/${phase}`, async (_request, reply) => {
+        if (this.#isOnPort) {
+          const detail = "Only spillway up announces a restart, on its unix socket.";
+          return sendProblem(reply, { code: "FORBIDDEN", detail });
+        }
+        this.#components.node.work.setRestarting(phase === "begin");
+        return reply.code(204).send();
+      });
+    }
   }
 
   #peers(): void {

@@ -40,6 +40,7 @@ export function unconfiguredNode(health: Health): NodeService {
       openPresence: refuse,
       reportNotReady: () => undefined,
       reportRefusedResult: () => undefined,
+      setRestarting: () => undefined,
       onLeaseEnded: () => () => undefined,
     },
     sessions: {

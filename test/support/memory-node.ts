@@ -420,6 +420,8 @@ export class MemoryNode implements NodeService, WorkService {
     this.refusedResults.push(reason);
   }
 
+  setRestarting(): void {}
+
   onLeaseEnded(lease: string, listener: LeaseListener): Unsubscribe {
     const listeners = this.#leaseListeners.get(lease) ?? new Set();
     this.#leaseListeners.set(lease, listeners.add(listener));

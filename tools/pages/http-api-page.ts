@@ -249,6 +249,16 @@ export const opsRoutes = [
     path: "/v1/drain",
     what: "stops taking new work. It responds when the running items have ended, or were released after the grace period",
   },
+  {
+    method: "POST",
+    path: "/v1/restart/begin",
+    what: "stops taking work and counting failures, before `spillway up --watch` ends the program. A pod refuses it",
+  },
+  {
+    method: "POST",
+    path: "/v1/restart/end",
+    what: "releases the items that the ended program has left, and takes work again. A pod refuses it",
+  },
 ] as const;
 
 /** What the statuses of a pushed item mean: `settlementOfResponse` and `PushDelivery`. */

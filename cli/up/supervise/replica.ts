@@ -23,6 +23,7 @@ import type { ReplicaPaths } from "./node-config.ts";
 import type { Output } from "../output.ts";
 import { awaitReadyFile, clearReadyFile, type ReadyAddresses } from "./ready-file.ts";
 import type { RecordedProgram } from "../state/run-record.ts";
+import { announceRestart } from "./sidecar-client.ts";
 import { type ProcessPlan, SupervisedProcess } from "./supervised-process.ts";
 
 export interface ReplicaPlan {
@@ -224,6 +225,7 @@ export class Replica {
     const { output, onChanged } = this.#components;
     const { name } = this.plan;
     return new SupervisedProcess(plan, {
+      onRestart: (phase) => announceRestart(this.plan.paths.opsSocket, phase),
       onStarted: () => {
         this.#sendProgram();
         onChanged();

@@ -16,6 +16,7 @@ import type { RecordedProgram } from "../state/run-record.ts";
 const readyPollMs = 50;
 const reasonsTimeoutMs = 5_000;
 const tokenTimeoutMs = 5_000;
+const restartTimeoutMs = 2_000;
 const reliefs = z.object({
   reliefs: z.array(z.object({ tier: z.string(), hasLostWrites: z.boolean() })),
 });
@@ -46,6 +47,18 @@ export function socketEndpoint(
  */
 export async function drainSidecar(opsSocketPath: string, timeoutMs: number): Promise<void> {
   await post(opsSocketPath, { method: "POST", path: "/v1/drain", timeoutMs });
+}
+
+/**
+ * Tells a sidecar that its program is about to be ended for a restart, or has been. A failure is
+ * not an error: a slow sidecar still reads the request, and one that has gone has no items.
+ */
+export async function announceRestart(
+  opsSocketPath: string,
+  phase: "begin" | "end",
+): Promise<void> {
+  const path = `/v1/restart/${phase}`;
+  await post(opsSocketPath, { method: "POST", path, timeoutMs: restartTimeoutMs });
 }
 
 /** Waits until a sidecar reports that it is ready, or until the timeout. */

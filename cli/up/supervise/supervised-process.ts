@@ -42,6 +42,8 @@ export interface ProcessListener {
   readonly onLine: (stream: "stdout" | "stderr", line: string) => void;
   /** @param restartInMs The delay until the restart. Undefined if the process was stopped. */
   readonly onEnded: (how: string, restartInMs: number | undefined) => void;
+  /** `restart()` awaits this before it ends the process, and again before it starts the next. */
+  readonly onRestart?: (phase: "begin" | "end") => Promise<void>;
   /** The process exited by itself and is not restarted. */
   readonly onFinished?: (how: string) => void;
 }
@@ -110,12 +112,17 @@ export class SupervisedProcess {
   /** Ends the process like `stop`, and starts it again at once. It has no effect before `start`. */
   async restart(graceMs: number): Promise<void> {
     if (this.#state.name === "idle" || this.#stopping) return;
-    this.#restarting ??= this.#terminate(graceMs).then(() => {
-      this.#restarting = undefined;
-      this.#lastDelayMs = undefined;
-      if (!this.#stopping) this.#spawn();
-    });
+    this.#restarting ??= this.#replace(graceMs);
     await this.#restarting;
+  }
+
+  async #replace(graceMs: number): Promise<void> {
+    await this.#listener.onRestart?.("begin");
+    await this.#terminate(graceMs);
+    await this.#listener.onRestart?.("end");
+    this.#restarting = undefined;
+    this.#lastDelayMs = undefined;
+    if (!this.#stopping) this.#spawn();
   }
 
   async #terminate(graceMs: number): Promise<void> {
@@ -197,6 +204,8 @@ export class SupervisedProcess {
     if (state.name !== "running" || state.child !== child) return;
     this.#lastEnd = how;
     if (this.#stopping || this.#restarting !== undefined) {
+      // It has exited by itself before `#terminate`, which would have ended its children.
+      if (this.#exitWaiters.length === 0 && child.pid !== undefined) killGroup(child.pid);
       this.#state = { name: "stopped" };
       this.#listener.onEnded(how, undefined);
       for (const resolve of this.#exitWaiters.splice(0)) resolve();

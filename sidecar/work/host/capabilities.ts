@@ -104,6 +104,10 @@ export class Capabilities implements ProviderService {
     this.#holderOf(lease)?.notify({ type: "resultRefused", lease, reason });
   }
 
+  setRestarting(isRestarting: boolean): void {
+    for (const host of this.#hosts.values()) host.notify({ type: "restart", isRestarting });
+  }
+
   onLeaseEnded(lease: string, listener: LeaseListener): Unsubscribe {
     return this.#holderOf(lease)?.onLeaseEnded(lease, listener) ?? (() => undefined);
   }

@@ -44,6 +44,7 @@ export type PoolInput = Extract<
       | "notReady"
       | "resultRefused"
       | "releaseRunning"
+      | "restart"
       | "quiesce";
   }
 >;

@@ -164,6 +164,12 @@ export type CapabilityInput =
    * shows no credit and nothing running or unsettled, no delivery is in flight either.
    */
   | { readonly type: "quiesce"; readonly quiesced: boolean }
+  /**
+   * `spillway up --watch` is about to end the application (true), or has ended it (false). In
+   * between the pool is quiesced, and a failure becomes a release, because the signal may be its
+   * cause. Items that still run at the end are released too. So a restart uses no attempt.
+   */
+  | { readonly type: "restart"; readonly isRestarting: boolean }
   /** Stops taking new items. `drained` follows when no lease is held. */
   | { readonly type: "drain" }
   /** The grace period is over. Releases the items that still run, which uses no attempt. */

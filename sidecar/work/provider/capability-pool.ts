@@ -29,7 +29,13 @@ import {
 } from "./capability-channels.ts";
 import type { CapabilityOptions } from "./capability-options.ts";
 import { CapabilityState } from "./capability-state.ts";
-import { settle, handleSaved, handleSettled, handleLeaseAction } from "./capability-settlements.ts";
+import {
+  settle,
+  handleSaved,
+  handleSettled,
+  handleLeaseAction,
+  restartRelease,
+} from "./capability-settlements.ts";
 import { refused, type WorkResult } from "../core/refusal.ts";
 import { leaseRefusal } from "../core/ticket.ts";
 import { staleRefusal } from "./lapsed-lease.ts";
@@ -137,11 +143,9 @@ export class CapabilityPool {
       case "dialFailed":
         this.#dialFailed(input.nodeId, nowMs);
         return;
-      case "message": {
-        const channel = state.channels.get(input.channelId);
-        if (channel !== undefined) this.#handleMessage(channel, input.message, nowMs);
+      case "message":
+        this.#handleMessage(state.channels.get(input.channelId), input.message, nowMs);
         return;
-      }
       case "channelLost":
         this.#channelLost(state.channels.get(input.channelId), nowMs);
         return;
@@ -175,6 +179,9 @@ export class CapabilityPool {
         return;
       case "quiesce":
         state.quiesced = input.quiesced;
+        return;
+      case "restart":
+        this.#setRestarting(input.isRestarting, nowMs);
         return;
       case "drain":
         this.#drain();
@@ -243,7 +250,8 @@ export class CapabilityPool {
     return capabilitySnapshot(this.#state, nowMs);
   }
 
-  #handleMessage(channel: PoolChannel, message: ToProvider, nowMs: number): void {
+  #handleMessage(channel: PoolChannel | undefined, message: ToProvider, nowMs: number): void {
+    if (channel === undefined) return;
     const state = this.#state;
     const { kind } = message;
     switch (kind.case) {
@@ -391,6 +399,12 @@ export class CapabilityPool {
     for (const target of state.targets.values()) target.retryAtMs = 0;
     leaveSurplus(state);
     state.placementDirty = true;
+  }
+
+  #setRestarting(isRestarting: boolean, nowMs: number): void {
+    this.#state.isRestarting = isRestarting;
+    this.#state.quiesced = isRestarting;
+    if (!isRestarting) this.#releaseRunning(restartRelease.reason, nowMs);
   }
 
   #drain(): void {

@@ -39,6 +39,8 @@ type FinalSettlement = Exclude<Settlement, { readonly kind: "heartbeat" | "save"
 /** How long an item should rest after the queue had no memory for its checkpoint. */
 const fullRetryMs = 5_000;
 
+export const restartRelease = { kind: "release", reason: "the application was restarted" } as const;
+
 /** Handles a settlement or a heartbeat from the application. */
 export function handleLeaseAction(
   state: CapabilityState,
@@ -102,9 +104,12 @@ export function settle(
   request: { readonly settlement: FinalSettlement; readonly calls: number[] },
   nowMs: number,
 ): void {
-  const message = settlementMessage(lease, request.settlement);
+  const { settlement } = request;
+  // A hold uses no attempt anyway, and must reach the queue.
+  const isExcused = state.isRestarting && settlement.kind === "fail" && !settlement.holdKeyMs;
+  const message = settlementMessage(lease, isExcused ? restartRelease : settlement);
   if (lease.save !== undefined) state.endSave(lease, { kind: "refused", refusal: settledFirst });
-  lease.settlement = { name: request.settlement.kind, message, calls: request.calls };
+  lease.settlement = { name: settlement.kind, message, calls: request.calls };
   state.leases.setPhase(lease, "settling");
   state.leases.schedule(lease, nowMs + state.options.settlementTimeoutMs);
   state.trySend(lease.target, message);

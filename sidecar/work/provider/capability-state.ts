@@ -50,8 +50,10 @@ export class CapabilityState {
   draining = false;
   /** Why the application cannot accept items, as last reported. */
   notReady: NotReadyReason | undefined;
-  /** While the operator has quiesced the pool, it gives no credit. */
+  /** While the operator or a restart has quiesced the pool, it gives no credit. */
   quiesced = false;
+  /** Whether the application is being ended on purpose, so that its failures do not count. */
+  isRestarting = false;
   /** The last tick at which a lease was held, or else the first tick. Undefined before that. */
   lastBusyMs: number | undefined;
   /** Recent leases that expired because the application did not renew them. */

@@ -97,6 +97,7 @@ function reasonNotDelivering(
   isSlow: boolean,
 ): string | undefined {
   if (state.draining) return "draining";
+  if (state.isRestarting) return "the application is being restarted";
   if (state.quiesced) return "it is about to be removed, so it takes no new items";
   if (state.notReady !== undefined) return state.notReady.detail;
   if (demands.length === 0) return "no Demand with the same contract is known";

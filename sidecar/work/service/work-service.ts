@@ -282,6 +282,8 @@ export interface ProviderService {
    * @param reason must not contain any part of the payload.
    */
   reportRefusedResult(lease: string, reason: string): void;
+  /** Begins or ends a restart of the application, which costs its items no attempt. */
+  setRestarting(isRestarting: boolean): void;
   /** Calls `listener` when the producer cancels the item or the lease is lost. */
   onLeaseEnded(lease: string, listener: LeaseListener): Unsubscribe;
 }

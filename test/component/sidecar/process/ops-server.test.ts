@@ -133,6 +133,14 @@ describe("the ops listener", () => {
     expect(node.drains).toBe(1);
   });
 
+  test("on a port, refuses the announcement of a restart", async () => {
+    const { server, call } = opsServer();
+    const end = () => call("/v1/restart/end", { "spillway-ops": "1" }, "POST");
+    expect((await end()).statusCode).toBe(204);
+    await server.listen({ host: "127.0.0.1", port: 0 });
+    expect((await end()).statusCode).toBe(403);
+  });
+
   test("restricts its unix socket to the owner of the process", async () => {
     const { server } = opsServer();
     const socketPath = `${temporaryFolder()}/web-0.ops`;

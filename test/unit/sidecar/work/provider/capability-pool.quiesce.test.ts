@@ -17,6 +17,39 @@ function creditOf(rig: CapabilityRig): number {
   return rig.snapshot().demands.reduce((sum, demand) => sum + demand.credit, 0);
 }
 
+describe("a capability whose application is restarted", () => {
+  const error = { code: "KILLED", message: "", retryable: true, details: "" };
+
+  function restarting() {
+    const rig = new CapabilityRig({ concurrency: 2 });
+    const demand = rig.join("web-0");
+    const call = rig.pull(2, 60_000);
+    demand.deliver(1);
+    rig.pull(1, 60_000);
+    rig.handle({ type: "restart", isRestarting: true });
+    return { rig, demand, lease: rig.pulled(call)[0]?.lease ?? "" };
+  }
+
+  test.for([
+    ["a failure", "release", { kind: "fail", error }],
+    ["a hold", "fail", { kind: "fail", error, holdKeyMs: 1_000 }],
+    ["a rejection", "reject", { kind: "reject", error }],
+    ["a result", "complete", { kind: "complete", result: new Uint8Array() }],
+  ] as const)("sends %s as %s", ([, sent, settlement]) => {
+    const { rig, demand, lease } = restarting();
+    rig.leaseAction(lease, settlement);
+    expect(demand.received(sent)).toHaveLength(1);
+  });
+
+  test("takes no items until the old process has gone, and then releases what that has left", () => {
+    const { rig, demand } = restarting();
+    demand.creditTaken();
+    expect([creditOf(rig), demand.received("release").length]).toEqual([0, 0]);
+    rig.handle({ type: "restart", isRestarting: false });
+    expect([creditOf(rig), demand.received("release").length]).toEqual([1, 1]);
+  });
+});
+
 describe("a quiesced capability", () => {
   test("revokes its credit, and counts it as zero only once the demand confirms", () => {
     const { rig, demand } = quiesced();
