@@ -41,7 +41,7 @@ const changing: readonly (readonly [pattern: RegExp, instead: string])[] = [
   [/\bKg[\w-]{30,}/g, "TICKET"],
   [/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "TIME"],
   [/\bafter \d+ ms/g, "after N ms"],
-  [/\S+\/spillway-[^/\s]+\//g, "STATE/"],
+  [/[^\s=]+\/spillway-[^/\s]+\//g, "STATE/"],
   [/\b(pid|sidecar) \d+/g, "$1 N"],
   // Either producer may become the primary.
   [/\b(primary|backup|queue of) producer-\d/g, "$1 producer"],
@@ -60,6 +60,8 @@ function linesOf(text: string): string[] {
     .sort();
 }
 
+const socketVariable = /SPILLWAY_SOCKET=\S+/;
+
 /** Who follows the page, with two terminals. */
 class Reader {
   readonly #terminal: Terminal;
@@ -67,6 +69,8 @@ class Reader {
   /** The output of `up` since the last edit. */
   #news = "";
   #ticket = "";
+  /** The assignment that `up` has printed for an app without a command. */
+  #socket = "";
 
   constructor(terminal: Terminal) {
     this.#terminal = terminal;
@@ -74,13 +78,16 @@ class Reader {
 
   /** Types commands. @param shown what the page says that they print. */
   async type(commands: string, shown: string | undefined): Promise<void> {
-    if (commands.startsWith("npx --no spillway up ")) {
+    if (/^(\w+=\S+ )*npx --no spillway up /.test(commands)) {
       await this.pressCtrlC();
       this.#startUp(commands);
       await this.see(shown ?? "ready");
+      this.#socket = socketVariable.exec(this.#news)?.[0] ?? "";
       return;
     }
-    const command = commands.replaceAll("TICKET", this.#ticket);
+    const command = commands
+      .replaceAll("TICKET", this.#ticket)
+      .replace(socketVariable, this.#socket);
     // Asking again harms nobody, and the workers may need another moment.
     const isQuestion = /^(cat|tail|npx --no spillway (status|explain)) /.test(command);
     const look = async (): Promise<true> => {

@@ -96,6 +96,8 @@ export async function startFolder(
     [existsSync(installed) ? installed : cli, "up", folder, ...flags],
     {
       cwd: repository,
+      // Programs would inherit these from Vitest, and frameworks then behave differently.
+      env: { ...process.env, NODE_ENV: undefined, TEST: undefined, VITEST: undefined },
       stdio: ["ignore", "pipe", "pipe"],
     },
   );
