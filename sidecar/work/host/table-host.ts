@@ -244,8 +244,7 @@ export class TableHost {
     const options = () => this.#parts.prepared().options;
     const blockedKeys = () => queue?.paging.blockedKeys() ?? [];
     const kinds = () => queue?.report(clock.nowMs()).kinds?.map(({ name }) => name) ?? [];
-    const grantCount = () =>
-      queue && !this.#isLimited(queue.report(clock.nowMs())) ? queue.grantCount : undefined;
+    const grantCount = () => (queue?.paging.allowsGrant === true ? queue.grantCount : undefined);
     const upkeep =
       queue && new Upkeep(this.#table, { clock, timers, options, blockedKeys, kinds, grantCount });
     this.#served = queue && upkeep && { queue, upkeep };

@@ -98,6 +98,12 @@ export class Limiter {
     return tokenAtMs(this.#demand, this.#rateLimit.demand) <= this.#nowMs;
   }
 
+  /** Whether a key that is not known would have a token now. */
+  get allowsNewKey(): boolean {
+    const usage = { running: 0, unsent: 0, fullAtMs: this.#newKeyFullAtMs };
+    return tokenAtMs(usage, this.#rateLimit.perKey) <= this.#nowMs;
+  }
+
   /** The memory of the keys, with or without items. */
   get sizeBytes(): number {
     return this.#named.size * keyOverheadBytes + 2 * this.#nameLengths;
@@ -144,9 +150,18 @@ export class Limiter {
     return name === "" ? this.#none : this.#named.get(name);
   }
 
+  /**
+   * Whether a key is held or at a limit. Its own flag may be stale if it has no items, because such
+   * a key is reviewed only when its bucket is full.
+   */
+  isBlocked(key: Key): boolean {
+    const isAtMax = key.running >= (this.#maxRunning.perKey ?? Infinity);
+    return isAtMax || this.#freeAtMs(key) > this.#nowMs;
+  }
+
   /** The names of the keys that are held or at a limit. Scans the keys. */
   blockedKeys(): string[] {
-    return this.#keys().flatMap(({ isBlocked, name }) => (isBlocked ? name : []));
+    return this.#keys().flatMap((key) => (this.isBlocked(key) ? key.name : []));
   }
 
   /** The number of open items with this key. */
@@ -296,6 +311,10 @@ export class Limiter {
     return Math.max(0, Math.min(slots, refilled, rate.burst - usage.unsent));
   }
 
+  #freeAtMs(key: Key): number {
+    return Math.max(key.heldUntilMs, tokenAtMs(key, this.#rateLimit.perKey));
+  }
+
   /** Blocks, unblocks or forgets a key, and sets its timer. */
   #review(key: Key): void {
     const nowMs = this.#nowMs;
@@ -303,9 +322,8 @@ export class Limiter {
       this.#records.remove(key.holdSequence);
       key.holdSequence = undefined;
     }
-    const freeAtMs = Math.max(key.heldUntilMs, tokenAtMs(key, this.#rateLimit.perKey));
-    const isAtMax = key.running >= (this.#maxRunning.perKey ?? Infinity);
-    this.#ready.setBlocked(key, isAtMax || freeAtMs > nowMs);
+    const freeAtMs = this.#freeAtMs(key);
+    this.#ready.setBlocked(key, this.isBlocked(key));
     if (key.openItems > 0 || key.unsent > 0 || key === this.#none) {
       this.#setTimer(key, freeAtMs > nowMs ? this.#waking : undefined, freeAtMs);
       return;

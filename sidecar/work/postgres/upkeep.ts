@@ -21,6 +21,9 @@ const shares = { count: 0.01, sweep: 0.2 } as const;
 const pauseMs = { busy: 1_000, idle: 10_000 } as const;
 const sweptRows = 5_000;
 
+/** A count is sent at most this many blocked keys. It takes the rows of the others for free. */
+const maxBlockedKeys = 10_000;
+
 /** A survey that takes this long is reported for a minute. */
 const slowSurvey = { tookMs: 1_000, shownMs: 60_000 } as const;
 
@@ -88,7 +91,7 @@ export interface UpkeepComponents {
   readonly blockedKeys: () => readonly string[];
   /** The kinds that the engine counts by name. */
   readonly kinds: () => readonly string[];
-  /** The grants of the engine so far. Undefined while a pause or a limit may hold rows back. */
+  /** The grants of the engine so far. Undefined while a pause or a limit holds free rows back. */
   readonly grantCount: () => number | undefined;
 }
 
@@ -111,9 +114,11 @@ export class Upkeep {
     this.#table = table;
     this.#components = components;
     const countWaiting = async () => {
-      const blockedKeys = components.blockedKeys().slice(0, 10_000);
-      this.waiting = await this.#count<WaitingCounts>("count_waiting", blockedKeys);
-      this.#reviewStandstill();
+      const blockedKeys = components.blockedKeys();
+      const sentKeys = blockedKeys.slice(0, maxBlockedKeys);
+      this.waiting = await this.#count<WaitingCounts>("count_waiting", sentKeys);
+      if (sentKeys.length < blockedKeys.length) this.#standstill = undefined;
+      else this.#reviewStandstill();
       return this.waiting;
     };
     const countEnded = async () => (this.ended = await this.#count<EndedCounts>("count_ended"));

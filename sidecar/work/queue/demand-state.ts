@@ -151,6 +151,11 @@ export class DemandState {
     return this.options.paused || this.pauses.has("call");
   }
 
+  /** Whether the queue grants the items that its limits allow. */
+  get isGranting(): boolean {
+    return !this.isPaused && !this.closed && !this.removed;
+  }
+
   /** Whether the queue accepts no more items. */
   get isEnding(): boolean {
     return this.draining || this.closed || this.removed;

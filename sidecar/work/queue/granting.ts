@@ -24,8 +24,7 @@ export function grantReady(state: DemandState, nowMs: number): void {
   const { store, channels } = state;
   state.credited.push(...channels.resumeThrottled());
   state.failing.review(nowMs);
-  const open = !state.isPaused && !state.closed && !state.removed;
-  if (open && store.ready.grantable > 0) {
+  if (state.isGranting && store.ready.grantable > 0) {
     const touched: DemandChannel[] = [];
     while (store.limiter.allowsGrant) {
       const next = nextGrant(state, nowMs);
@@ -38,7 +37,7 @@ export function grantReady(state: DemandState, nowMs: number): void {
     for (const channel of touched) flush(state, channel);
   }
   notifyEmptyBacklog(state);
-  const isRunnable = open && store.ready.grantable > 0 && store.limiter.allowsGrant;
+  const isRunnable = state.isGranting && store.ready.grantable > 0 && store.limiter.allowsGrant;
   state.runnableSinceMs = isRunnable ? (state.runnableSinceMs ?? nowMs) : undefined;
   if (isRunnable) {
     // A provider would move its credit back and forth for retries that it does not get.

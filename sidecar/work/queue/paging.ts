@@ -30,6 +30,12 @@ export class Paging {
     return this.#state.store.counts().leased > 0;
   }
 
+  /** Whether any ready row could be granted now, unless its key is among `blockedKeys`. */
+  get allowsGrant(): boolean {
+    const { limiter } = this.#state.store;
+    return this.#state.isGranting && limiter.allowsGrant && limiter.allowsNewKey;
+  }
+
   /** A sequence that no item has. Those of earlier terms may be anywhere. */
   nextSequence(): number {
     const { tickets, store } = this.#state;
@@ -90,7 +96,9 @@ export class Paging {
 
   /** @param key is empty for the items without one. */
   isBlocked(key: string): boolean {
-    return this.#state.store.limiter.find(key)?.isBlocked ?? false;
+    const { limiter } = this.#state.store;
+    const known = limiter.find(key);
+    return known !== undefined && limiter.isBlocked(known);
   }
 
   /** The number of items that wait for their turn in a lane. */

@@ -169,6 +169,15 @@ test("an explanation names each limit that stops the item", () => {
   ]);
 });
 
+test("a window may load a key without items at its first token, before its bucket is full", () => {
+  const rig = new DemandRig({ rateLimit: { perKey: { perSecond: 1, burst: 100 } } });
+  const { paging } = rig.queue;
+  paging.forget(rig.add({ fairnessKey: "a" }));
+  expect(paging.isBlocked("a")).toBe(true);
+  rig.queue.advance(rig.nowMs + 1_000);
+  expect(paging.isBlocked("a")).toBe(false);
+});
+
 describe("fail with holdKey", () => {
   function held(fields: { readonly retryable?: boolean } = {}) {
     const rig = new DemandRig({ retry: { maxAttempts: 1 } });

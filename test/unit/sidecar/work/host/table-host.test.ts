@@ -1,0 +1,94 @@
+import { describe, expect, test, vi } from "vitest";
+import { TableHost } from "../../../../../sidecar/work/host/table-host.ts";
+import { DemandRig } from "../../../../support/demand-rig.ts";
+import { type PartialDemandOptions, queueOptions } from "../../../../support/engine-options.ts";
+import { FakeTime } from "../../../../support/fake-time.ts";
+
+const hourly = { perSecond: 1 / 3_600, burst: 1 };
+const fast = { perSecond: 100, burst: 1 };
+
+/** Whether a primary reports a stall, if its window never loads a ready row of the key `a`. */
+async function reportsStall(limits: PartialDemandOptions, prepare?: (rig: DemandRig) => unknown) {
+  const options = { ...limits, lease: { durationMs: 600_000 } };
+  const [time, rig] = [new FakeTime(), new DemandRig(options)];
+  const query = (text: string, [, blockedKeys]: [number, string[]]) => {
+    if (!text.includes("count_waiting")) return Promise.resolve([]);
+    return Promise.resolve([{ counts: { free: blockedKeys.includes("a") ? 0 : 1 }, tookMs: 0 }]);
+  };
+  const components = {
+    database: () => ({ register: () => Promise.resolve({ id: 1 }), upkeep: { query } }),
+    self: { nodeId: "web-0", incarnation: 7 },
+    clock: time,
+    timers: time,
+    random: { next: () => 0.5 },
+    tickets: { of: () => undefined },
+  };
+  const prepared = { name: "thumbs", options: queueOptions(options) };
+  const host = new TableHost(components as never, { prepared: () => prepared } as never);
+  vi.spyOn(host.pod, "queue", "get").mockReturnValue(rig.queue);
+  rig.queue.advance(rig.nowMs);
+  prepare?.(rig);
+  host.followTerm();
+  for (let step = 0; step < 10; step += 1) {
+    rig.queue.advance((rig.nowMs += 10_000));
+    await time.elapse(10_000);
+  }
+  const { runnableSeconds = 0 } = host.report(rig.queue.report(rig.nowMs));
+  host.close();
+  return runnableSeconds >= 60;
+}
+
+const running = (fairnessKey: string) => (rig: DemandRig) => {
+  const worker = rig.provider("worker-0", 1);
+  rig.add({ fairnessKey });
+  worker.started();
+  return worker;
+};
+
+const held = (fairnessKey: string) => (rig: DemandRig) => {
+  const worker = running(fairnessKey)(rig);
+  worker.fail(worker.lease(), { holdKeyMs: 600_000 });
+};
+
+function useHourlyToken(rig: DemandRig): void {
+  rig.elapse(3_601_000);
+  running("a")(rig);
+}
+
+function dropItem(rig: DemandRig): void {
+  rig.queue.paging.forget(rig.add({ fairnessKey: "a" }));
+}
+
+type Case = [string, PartialDemandOptions, ((rig: DemandRig) => unknown)?];
+
+describe("a row that the window does not load", () => {
+  test.for<Case>([
+    ["there is no limit", {}],
+    ["maxRunning is not reached", { maxRunning: { demand: 2, perKey: 2 } }, running("a")],
+    ["rateLimit is not reached", { rateLimit: { demand: fast, perKey: fast } }],
+    ["another key is at its limit", { maxRunning: { perKey: 1 } }, running("b")],
+    ["another key is held", {}, held("b")],
+    ["its key has tokens again", { rateLimit: { perKey: { perSecond: 1, burst: 999 } } }, dropItem],
+  ])("is a stall if %s", async ([, limits, prepare]) => {
+    expect(await reportsStall(limits, prepare)).toBe(true);
+  });
+
+  test.for<Case>([
+    ["the Demand is paused", { paused: true }],
+    ["the Demand is at maxRunning", { maxRunning: { demand: 1 } }, running("b")],
+    ["the Demand has no token", { rateLimit: { demand: hourly } }],
+    ["its key is at maxRunning", { maxRunning: { perKey: 1 } }, running("a")],
+    ["its key has used its token", { rateLimit: { perKey: hourly } }, useHourlyToken],
+    ["no key has a token yet", { rateLimit: { perKey: hourly } }],
+    ["its key is held", {}, held("a")],
+  ])("is no stall if %s", async ([, limits, prepare]) => {
+    expect(await reportsStall(limits, prepare)).toBe(false);
+  });
+
+  test("is no stall if its key is blocked, but a count cannot be sent so many keys", async () => {
+    const keys = [...Array.from({ length: 10_000 }, (_, index) => `key-${index}`), "a"];
+    const block = ({ queue }: DemandRig) =>
+      vi.spyOn(queue.paging, "blockedKeys").mockReturnValue(keys);
+    expect(await reportsStall({}, block)).toBe(false);
+  });
+});
