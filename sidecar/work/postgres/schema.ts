@@ -15,6 +15,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { batchLimits } from "../core/batch-id.ts";
 
 /** A sidecar works with this version of the schema, and with the next. */
 export const schemaVersion = 1;
@@ -75,7 +76,8 @@ function copySetting(from: string, to: string): string {
 
 function read(name: string): string {
   // A build copies the folder beside the chunks.
-  return readFileSync(join(import.meta.dirname, `sql/${name}.sql`), "utf8");
+  const sql = readFileSync(join(import.meta.dirname, `sql/${name}.sql`), "utf8");
+  return sql.replaceAll(":max_batch_size", String(batchLimits.size));
 }
 
 function literal(text: string): string {

@@ -50,7 +50,7 @@ begin
   perform spillway.commit_durably();
   select * into known from spillway.batches where demand = d and id = wanted;
   if number = coalesce(known.pages, 0) and known.is_sealed is not true then
-    if greatest(known.added + jsonb_array_length(adds), number + 1) > 4000000000 then
+    if greatest(known.added + jsonb_array_length(adds), number + 1) > :max_batch_size then
       return jsonb_build_object('isTooLarge', true);
     end if;
     shared_key := spillway.ancestor_key(d, parent_row, adds);
