@@ -16,11 +16,9 @@
  * An ancestry ends with its request. A later request knows only the user of the stored session, so
  * if that has none, setting one is a sign-in.
  */
+import { maxFormerTags } from "../../../sidecar/sessions/store/records/index.ts";
 import type { InheritedTag, SessionVersion } from "../index.ts";
 import type { Origin } from "./origin.ts";
-
-/** The limit of the option `inherits`. A write that brings back a forgotten tag is refused. */
-const maxInheritedTags = 8;
 
 const ancestries = new WeakMap<object, Ancestry>();
 
@@ -66,6 +64,7 @@ export class Ancestry {
     const newestFirst = [...this.#tags.values()].toReversed();
     const written = newestFirst.filter(({ tag }) => tags.includes(tag));
     const former = newestFirst.filter(({ tag, id }) => !tags.includes(tag) && id === renewedId);
-    return [...written, ...former].slice(0, maxInheritedTags);
+    // A write that brings back a tag beyond this limit is refused.
+    return [...written, ...former].slice(0, maxFormerTags);
   }
 }

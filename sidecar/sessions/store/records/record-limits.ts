@@ -3,7 +3,10 @@
 /** The limit of `tags`. */
 export const maxTags = 4;
 
-/** The limit of `formerTags`. It is at least that of `tags`, as one write may remove them all. */
+/**
+ * The limit of `formerTags`, and of the option `inherits` of a write. It is at least that of
+ * `tags`, as one write may remove them all.
+ */
 export const maxFormerTags = 8;
 
 /** The limit of `retainedTags`. */

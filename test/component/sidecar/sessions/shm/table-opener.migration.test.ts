@@ -17,6 +17,7 @@ import {
   geometryOf,
   layoutOf,
   revoked,
+  type Stamp,
 } from "../../../../../sidecar/sessions/table/index.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { shmTable } from "../../../../support/shm-folder.ts";
@@ -80,6 +81,23 @@ test("a session is migrated with its value, version, tags, TTL and hard expiry",
   setClock(300_000);
   next.touch("änn", 1, true);
   expect([read(next, "änn"), next.readTtlMs]).toEqual(["a", 300_000]);
+});
+
+test("a tag that was revoked before a migration cannot be inherited after it", async () => {
+  const setClock = fixClock();
+  const { old, replace } = await rig();
+  const heirOf = (id: string): SessionToWrite => {
+    const version = old.set(id, session("x", { tags: ["ann"] })) as Stamp;
+    return session("x", { tags: ["ann"], inherits: [{ tag: "ann", id, version }] });
+  };
+  const stolen = heirOf("before");
+  old.revokeTag("ann");
+  setClock(5_000);
+  const honest = heirOf("after");
+  const next = await replace();
+  expect(next.set("stolen", stolen)).toBe(revoked);
+  next.set("honest", honest);
+  expect(read(next, "honest")).toBe("x");
 });
 
 test("a migration revives no deleted, expired or revoked session, and a revoked id stays revoked", async () => {
