@@ -139,10 +139,11 @@ export class CallbackStore<Data extends SessionData> {
     const origin = originOf(session, id);
     let mayRenew = false;
     const retired = origin.runInOrder(async () => {
-      await this.#recordDroppedTags(origin, session);
-      mayRenew = (await this.#tagsIn(origin.value, session)).length === 0;
+      const current = await this.#tagsIn(origin.value, session);
+      await this.#recordDroppedTags(origin, session, current);
+      mayRenew = current.length === 0;
       try {
-        await this.#prepareAncestor(origin, session);
+        await this.#prepareAncestor(origin, session, current);
       } catch (error) {
         // Programs also regenerate a session to sign its user out.
         await this.#sessions.delete(id);
@@ -160,7 +161,7 @@ export class CallbackStore<Data extends SessionData> {
     const origin = originOf(session, id);
     const retired = origin.runInOrder(async () => {
       origin.value = undefined;
-      await this.#recordDroppedTags(origin, session);
+      await this.#recordDroppedTags(origin, session, []);
       await this.#sessions.delete(id);
     });
     callBack(retired, callback);
@@ -235,12 +236,18 @@ export class CallbackStore<Data extends SessionData> {
     return this.#requestOf?.(session) ?? session;
   }
 
-  /** Records the tags that the session had when it was read, and has lost since. */
-  async #recordDroppedTags(origin: Origin, session: Data): Promise<void> {
+  /**
+   * Records the tags that the session had when it was read, and has lost since.
+   * @param current The tags in `origin.value`.
+   */
+  async #recordDroppedTags(
+    origin: Origin,
+    session: Data,
+    current: readonly string[],
+  ): Promise<void> {
     const ancestry = Ancestry.of(this.#ownerOf(session));
-    const current = await this.#tagsIn(origin.value, session);
     for (const earlier of [origin, ancestry.beforeReload]) {
-      if (earlier?.read === undefined) continue;
+      if (earlier?.read === undefined || earlier.read.value === origin.value) continue;
       const read = await this.#tagsIn(earlier.read.value, session);
       const dropped = read.filter((tag) => !current.includes(tag));
       ancestry.addRead(dropped, earlier.id, earlier.read.version);
@@ -252,9 +259,8 @@ export class CallbackStore<Data extends SessionData> {
    * The session is written again for that. It may be older than `tagsOf` or about to expire, and
    * nobody could then tell whether its tags were revoked.
    */
-  async #prepareAncestor(origin: Origin, session: Data): Promise<void> {
+  async #prepareAncestor(origin: Origin, session: Data, tags: readonly string[]): Promise<void> {
     const { id } = origin;
-    const tags = await this.#tagsIn(origin.value, session);
     if (tags.length === 0) return;
     for (let attempt = 0; attempt < maxGenerationAttempts; attempt += 1) {
       const entry = await this.#sessions.getEntry(id);
@@ -272,13 +278,14 @@ export class CallbackStore<Data extends SessionData> {
   /** Fails with `ENOENT` if the write brings back a tag that was revoked (ancestry.ts). */
   async #writeDescendant(origin: Origin, session: Data, write: Write): Promise<void> {
     const { renew = false } = write.options;
-    await this.#recordDroppedTags(origin, session);
-    if (renew) await this.#prepareAncestor(origin, session);
+    const current = await this.#tagsIn(origin.value, session);
+    await this.#recordDroppedTags(origin, session, current);
+    if (renew) await this.#prepareAncestor(origin, session, current);
     const ancestry = Ancestry.of(this.#ownerOf(session));
     const tags = await this.#tagsIn(write.value, session);
     // A tag that has just been reloaded needs no ancestor, which may be hours old on a WebSocket.
     const isAsRead = origin.value === origin.read?.value;
-    const held = isAsRead ? await this.#tagsIn(origin.value, session) : [];
+    const held = isAsRead ? current : [];
     const regained = tags.filter((tag) => !held.includes(tag));
     const inherits = ancestry.inheritedBy(regained, renew ? origin.id : undefined);
     const options = inherits.length === 0 ? write.options : { ...write.options, inherits };

@@ -1,7 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { promisify } from "node:util";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { SessionCacheManager } from "../../../../../clients/typescript/index.ts";
+import { Ancestry } from "../../../../../clients/typescript/session-stores/ancestry.ts";
 import {
   CallbackStore,
   type Done,
@@ -132,4 +133,15 @@ test("a touch that the local table completes calls back before Node flushes the 
     });
   });
   expect(order).toEqual(["touched", "flushed"]);
+});
+
+test("a save with an ancestry looks for tags only once in the value that it replaces", async () => {
+  const tagsOf = vi.fn(({ user }: TestData) => [String(user)]);
+  const { get, set } = opened({ tagsOf });
+  await set("id", session("ann"));
+  const changed = { ...(await get("id")), ...session("bob") };
+  Ancestry.of(changed);
+  tagsOf.mockClear();
+  await set("id", changed);
+  expect(tagsOf.mock.calls.filter(([{ user }]) => user === "ann")).toHaveLength(1);
 });
