@@ -3,7 +3,8 @@ import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:tls";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { create } from "@bufbuild/protobuf";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import {
   CertificateAuthority,
   ControlPlane,
@@ -11,7 +12,8 @@ import {
   type ControlPlaneOptions,
 } from "../../../operator/control/index.ts";
 import { controlLimits } from "../../../operator/control/control-limits.ts";
-import { RefusalCode } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
+import { ControlHub } from "../../../operator/control/hub/control-hub.ts";
+import { RefusalCode, RefusalSchema } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { createCertificateRequest } from "../../../runtime/identity/certificate-request.ts";
 import {
   createMetrics,
@@ -312,6 +314,20 @@ describe("a control stream is refused", () => {
     attached.sendKind({ case: "report", value: {} });
     await eventually(() => expect(attached.refusal?.code).toBe(RefusalCode.OPERATOR_FAILED));
     expect(logged).toMatchObject([{ err: fault }]);
+  });
+
+  test("when a response cannot be encoded, and the sidecar can attach again", async () => {
+    const value = Object.assign(create(RefusalSchema), { code: 2 ** 32 });
+    const take = vi.spyOn(ControlHub.prototype, "take");
+    onTestFinished(() => take.mockRestore());
+    take.mockReturnValueOnce({ case: "refusal", value });
+    const pod = testPod();
+    assigned(pod);
+    const first = sidecar().attach(tokenOf(pod, inAnHourMs));
+    await eventually(() => expect(first.refusal?.code).toBe(RefusalCode.OPERATOR_FAILED));
+    expect([first.count("configDelta"), plane.streamCount]).toEqual([0, 0]);
+    const second = sidecar().attach(tokenOf(pod, inAnHourMs));
+    await eventually(() => expect(second.all("configDelta")).toHaveLength(1));
   });
 
   test("when the operator shuts down", async () => {

@@ -199,6 +199,18 @@ describe("a control stream", () => {
     expect(ends[0]?.reason).toMatch(/ResourceExhausted/);
   });
 
+  it("closes when a message cannot be encoded, and sends none after it", async () => {
+    const operator = await operatorOf();
+    const { stream, ends } = await attached(operator);
+    const far = await eventually(() => operator.stream("pod-a"));
+    const value = { peerAddress: { port: 2 ** 32 } };
+    stream.send(create(AttachRequestSchema, { kind: { case: "report", value } }));
+    stream.send(create(AttachRequestSchema, { kind: { case: "authenticate", value: {} } }));
+    await eventually(() => ends.length === 1 && operator.stream("pod-a") === undefined);
+    expect(ends[0]?.reason).toContain("port");
+    expect(far.all("authenticate")).toEqual([]);
+  });
+
   it("closes when too many outgoing messages are queued", async () => {
     const operator = await operatorOf();
     const { stream, ends } = await attached(operator);
