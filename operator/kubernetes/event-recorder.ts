@@ -4,7 +4,7 @@
  */
 import type { ApiClient } from "./api-client.ts";
 import { isNamespaceTerminating } from "./api-error.ts";
-import { EventSeries, type EventWrite } from "./core/event-series.ts";
+import { EventSeries, type EventWrite, maxSeries } from "./core/event-series.ts";
 import type { RuntimeMetrics } from "./metrics.ts";
 import type { RuntimeDependencies } from "./dependencies.ts";
 import { Scheduler } from "../../runtime/engine/scheduler.ts";
@@ -134,9 +134,8 @@ export class EventRecorder {
       return created.metadata.name;
     });
     this.#written.set(series, { namespace, name });
-    // The same limit as `maxSeries` in `core/event-series.ts`.
     const oldest = this.#written.keys().next();
-    if (this.#written.size > 4_096 && oldest.done !== true) this.#written.delete(oldest.value);
+    if (this.#written.size > maxSeries && oldest.done !== true) this.#written.delete(oldest.value);
   }
 
   #count(write: EventWrite): void {

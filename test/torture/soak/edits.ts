@@ -48,6 +48,7 @@ function lowered(file: string, from: string, limit: number): SourceEdit {
 const loweredLimits = [
   lowered("operator/control/control-limits.ts", "maxReviewedAddresses: 8_192", 256),
   lowered("operator/controller/cache/removed-pods.ts", "maxRemovedBytes = 32", 1),
+  lowered("operator/controller/cache/serialized.ts", "maxInternedStrings = 4_096", 8),
   lowered("operator/kubernetes/core/event-series.ts", "maxSeries = 4_096", 64),
   lowered("runtime/observe/metrics.ts", "maxSeriesPerMetric = 1_000", 200),
   lowered("sidecar/sessions/relief/relief-host.ts", "maxHeldKeys = 200_000", 200),
