@@ -175,6 +175,7 @@ in_every_mode = pytest.mark.parametrize("mode", ["threads", "gather", "TaskGroup
 
 
 @in_every_mode
+@pytest.mark.timeout(600)
 def test_suspensions_change_neither_the_outcome_nor_the_steps_that_run(mode: str) -> None:
     for violation in violations(mode):
         pytest.fail(violation)
