@@ -64,6 +64,7 @@ export type {
   RedriveOptions,
   RedriveResult,
 } from "./work/admin.ts";
+export type { ItemBatch } from "../../sidecar/work/core/item-batches.ts";
 export type { ItemState } from "../../sidecar/work/core/item.ts";
 export type {
   AnyRequest,

@@ -108,8 +108,12 @@ export class OpsServer {
       refuseUnconfigured(payloads, components.node);
       acceptPayloads(payloads, components);
       refuseSharingKeys(payloads);
-      // Attempts have the workers' error texts, which need a token.
-      addRoute(payloads, components, (item) => ({ ...item, lastAttempts: undefined }));
+      // The error texts of attempts and the names of batches need a token.
+      addRoute(payloads, components, (item) => ({
+        ...item,
+        lastAttempts: undefined,
+        batches: undefined,
+      }));
     });
   }
 

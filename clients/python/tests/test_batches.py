@@ -14,6 +14,7 @@ from spillway import (
     BatchResult,
     BatchStatus,
     Demand,
+    ItemBatch,
     RejectError,
     SpillwayError,
     StepError,
@@ -68,6 +69,8 @@ def test_a_parent_passes_its_children_through_one_slot_and_a_small_queue(
     assert sorted(seen) == [(number, id) for number in range(12)]
     assert demand.lookup_batch(id) == BatchStatus(id, 12, 11, 1, 0, 0, False, 0, True)
     assert demand.lookup_batch(f"{id}2") is None
+    status = demand.lookup(ticket.id)
+    assert status and status.batches == (ItemBatch("all", demand.name, id),)
 
 
 def test_a_parent_ends_without_children_and_with_cancelled_ones(rig: Rig) -> None:
@@ -121,6 +124,14 @@ def work(environment: Environment, parent: Any, child: Any = str) -> None:
 
 def batch_of(source: Any, demand: Demand = jobs) -> Any:
     return lambda _: counts_of(current_attempt().batch("all", demand, source, kind="child"))
+
+
+def test_a_lookup_in_a_test_has_the_batches_of_a_parent(environment: Environment) -> None:
+    work(environment, batch_of([1]))
+    id = jobs.add(None, kind="parent").id
+    environment.advance(1)
+    status = jobs.lookup(id)
+    assert status and status.batches == (ItemBatch("all", "jobs", f"1.{id}.0.all"),)
 
 
 def test_the_entry_of_a_batch_has_the_form_that_all_clients_share(environment: Environment) -> None:

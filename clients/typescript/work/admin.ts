@@ -9,6 +9,7 @@ import type { MessageCodec } from "../../../sidecar/contract/message-codec.ts";
 import { apiLimits } from "../../../sidecar/http/limits.ts";
 import { parseBatchId } from "../../../sidecar/work/core/batch-id.ts";
 import { type ItemState, itemStates } from "../../../sidecar/work/core/item.ts";
+import type { ItemBatch } from "../../../sidecar/work/core/item-batches.ts";
 import type { WorkResult } from "../../../sidecar/work/core/refusal.ts";
 import { noItems } from "../../../sidecar/work/items/kinds.ts";
 import { readBulk, readQuery } from "../../../sidecar/work/wire/call-messages.ts";
@@ -27,6 +28,8 @@ export interface ItemStatus<Res, Req = unknown> {
   readonly kind: string | undefined;
   /** The id of the batch that has added it. */
   readonly batchId: string | undefined;
+  /** The batches that it has begun as a parent, also once it has ended. It is empty in a list. */
+  readonly batches: readonly ItemBatch[];
   /** Only a list has it, for open and dead items. */
   readonly fairnessKey: string | undefined;
   readonly createdAt: Date;
@@ -277,6 +280,7 @@ export class Admin<Req, Res> {
       state: itemStates.find((it) => it === item.state) ?? "ready",
       kind,
       batchId: item.batch,
+      batches: item.batches.map(({ name, demand, id }) => ({ name, demand, id })),
       fairnessKey: item.fairnessKey,
       createdAt: new Date(item.createdEpochMs),
       attempts,

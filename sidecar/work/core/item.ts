@@ -14,6 +14,7 @@ import type { SequenceMap } from "../../../runtime/pure/collections/sequence-map
 import type { Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import type { Lane } from "./fairness.ts";
+import type { ItemBatch } from "./item-batches.ts";
 import type { NotReadyReason } from "./not-ready-reason.ts";
 import type { Progress } from "./progress.ts";
 import { WorkError } from "./refusal.ts";
@@ -136,6 +137,8 @@ export interface ItemInfo {
   readonly failure?: { readonly code: string; readonly message: string } | undefined;
   /** The last attempts, oldest first. Only set if the item is read by its ticket. */
   readonly lastAttempts?: readonly Attempt[] | undefined;
+  /** The batches that it has begun. Only set if the item is read by its ticket. */
+  readonly batches?: readonly ItemBatch[] | undefined;
 }
 
 /**
@@ -208,7 +211,7 @@ export interface Debounce {
 
 /** What a worker has saved of an item's progress. See ../items/checkpoints.ts. */
 export interface Checkpoint {
-  /** The queue does not read it. It is empty after a restart, and then counts as none. */
+  /** The queue decides nothing by it. It is empty after a restart, and then counts as none. */
   readonly data: Uint8Array;
   /** How often a redrive, or an add with its unique key, has started the item again. */
   readonly generation: number;
@@ -386,7 +389,7 @@ export function hasFailedAndWaits(item: Item): boolean {
 
 /** 0 if the item has no checkpoint. With one, it counts as running until it ends. */
 export function checkpointBytes(item: KnownItem): number {
-  return item instanceof Item ? (item.checkpoint?.data.length ?? 0) : 0;
+  return item.checkpoint?.data.length ?? 0;
 }
 
 /** The states that an item never leaves. */
@@ -411,6 +414,8 @@ export class EndedItem {
   readonly orderingKey: string | undefined;
   readonly kind: string | undefined;
   readonly batch: string | undefined;
+  /** Only a parent has one, with nothing but its batches. */
+  readonly checkpoint: Checkpoint | undefined;
   readonly digest: string;
   submitter: string | undefined;
   /** Undefined if the ticket can be computed from the sequence. */
@@ -459,6 +464,7 @@ export class EndedItem {
     this.orderingKey = item.orderingKey;
     this.kind = item.kind;
     this.batch = item.batch;
+    this.checkpoint = item.checkpoint;
     this.digest = item.digest;
     this.submitter = item.submitter;
     this.foreignTicket = item.hasForeignTicket ? item.ticket : undefined;

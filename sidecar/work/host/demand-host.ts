@@ -637,11 +637,12 @@ export class DemandHost implements ChannelHandler {
     );
   }
 
-  /** Adds the attempts and a dead item's request, which lists and streams leave out. */
+  /** Adds the attempts, the batches and a dead item's request, which lists and streams leave out. */
   #withDetails(item: ItemInfo): ItemInfo {
     const details = this.queue.details(item.sequence, this.#components.clock.nowMs());
     const request = item.state === "dead" ? details?.request : undefined;
-    return { ...item, request, lastAttempts: details?.attempts };
+    const batches = this.queue.batchesOf(item.sequence);
+    return { ...item, request, batches, lastAttempts: details?.attempts };
   }
 
   /** The part of the report that the queue does not know. */

@@ -3,7 +3,8 @@
  *
  * An item has one, which is a part of its record. Only the live lease writes it, and the provider
  * hears of that only after the commit, so each later delivery has every acknowledged checkpoint. A
- * retry and a redrive keep it. It ends with the item, unless that is dead.
+ * retry and a redrive keep it. It ends with the item, unless that is dead. Only the names and ids
+ * of its batches stay with the outcome, because a parent's children may outlive it.
  *
  * **Progress is not failure.** A new checkpoint restarts `maxRuntime`. An attempt that ends with
  * another checkpoint than it began with restarts the count of failures, and its own failure is the
@@ -16,6 +17,7 @@
  * the item back.
  */
 import { type Checkpoint, checkpointBytes, type Item } from "../core/item.ts";
+import { onlyBatches } from "../core/item-batches.ts";
 import { wrapNumber } from "../core/item-counters.ts";
 
 /** Up to this total, no checkpoint lacks memory. So one full queue does not stop the others. */
@@ -95,6 +97,12 @@ export class Checkpoints {
 export function checkpointOfNextRun({ checkpoint }: Item, restarts: boolean): Item["checkpoint"] {
   if (restarts) return { ...none, generation: wrapNumber((checkpoint?.generation ?? 0) + 1) };
   return checkpoint && { ...checkpoint, earlierFailures: 0, hashBefore: undefined };
+}
+
+/** What an item in a final state retains of its checkpoint. */
+export function finalCheckpoint({ checkpoint }: Item): Item["checkpoint"] {
+  const data = checkpoint && onlyBatches(checkpoint.data);
+  return data && { ...none, data };
 }
 
 /** The failures of the item's run, also those that progress has followed. */

@@ -2,7 +2,7 @@ import type { ItemCounts } from "../../reports/demand-report.ts";
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { type Age, AgeIndex } from "./age-index.ts";
 import { Batches } from "./batches.ts";
-import { checkpointOfNextRun, Checkpoints } from "./checkpoints.ts";
+import { checkpointOfNextRun, Checkpoints, finalCheckpoint } from "./checkpoints.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { type FailureGroup, FailureGroups, WorkerCounts } from "./failure-counts.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
@@ -409,6 +409,7 @@ export class ItemStore {
       // A stack trace would displace outcomes, and nobody mends an item that is done.
       if (state === "done" && item.attempts.length > 0) item.attempts = withoutStack(item.attempts);
       if (state === "done") this.retries.done += 1;
+      item.checkpoint = finalCheckpoint(item);
       const ended = new EndedItem(item, this.#excerptOf(item.request), nowMs);
       this.#items.set(item.sequence, ended);
       if (this.#ownsKey(item)) this.#keys.set(ended.idempotencyKey ?? "", ended);

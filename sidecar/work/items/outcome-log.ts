@@ -176,7 +176,7 @@ export class OutcomeLog {
 
   #count(known: KnownItem, change: 1 | -1): void {
     const requestBytes =
-      known instanceof EndedItem ? 0 : known.request.length + checkpointBytes(known);
+      (known instanceof EndedItem ? 0 : known.request.length) + checkpointBytes(known);
     const resultBytes = known.outcome?.kind === "result" ? known.outcome.result.length : 0;
     this.#bytes += change * sizeOf(known);
     this.#payloadBytes += change * (requestBytes + resultBytes);

@@ -90,6 +90,7 @@ import {
   type ItemState,
   waitsForRetry,
 } from "../core/item.ts";
+import { batchesIn, type ItemBatch } from "../core/item-batches.ts";
 import { sameContract } from "../core/contract-cache.ts";
 import { failureOf, lastAttempts } from "../items/item-attempts.ts";
 import { cancelItem, changeItems, redriveItem } from "./item-changes.ts";
@@ -440,6 +441,11 @@ export class DemandQueue {
   get openItems(): number {
     const { removed, store } = this.#state;
     return removed ? store.counts().leased : store.pendingItems;
+  }
+
+  /** The batches that an item has begun. It parses the checkpoint, so lists do without it. */
+  batchesOf(sequence: number): ItemBatch[] {
+    return batchesIn(this.#state.store.get(sequence)?.checkpoint?.data);
   }
 
   /** Undefined if the item is unknown. */

@@ -77,7 +77,7 @@ export function toRecord(
     kind: item.kind,
     batch: item.batch,
     maxAttempts: pending?.maxAttempts,
-    checkpoint: pending?.checkpoint && checkpointToRecord(pending.checkpoint, nowMs),
+    checkpoint: item.checkpoint && checkpointToRecord(item.checkpoint, nowMs),
     debounce: pending?.debounce && {
       $typeName: "spillway.queues.v1.Debounce",
       longestMs: pending.debounce.longestMs,
@@ -278,7 +278,10 @@ export function itemMessageOf(
     },
     details: item?.lastAttempts && {
       $typeName: "spillway.queues.v1.ItemDetails",
-      batches: [],
+      batches: (item.batches ?? []).map((it) => ({
+        $typeName: "spillway.app.v1.ItemBatch",
+        ...it,
+      })),
       ...attemptsToRecord(item.lastAttempts, nowMs),
     },
   };
@@ -314,5 +317,6 @@ export function itemOfMessage(
     outcome: outcomeFromRecord(message.outcome),
   };
   if (details === undefined) return item;
-  return { ...item, lastAttempts: attemptsFromRecord({ ...details, state }, nowMs) };
+  const batches = details.batches.map((it) => ({ name: it.name, demand: it.demand, id: it.id }));
+  return { ...item, batches, lastAttempts: attemptsFromRecord({ ...details, state }, nowMs) };
 }

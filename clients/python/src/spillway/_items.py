@@ -44,6 +44,21 @@ class Failure:
 
 
 @dataclass(frozen=True)
+class ItemBatch:
+    """A batch that an item has begun.
+
+    Attributes:
+        name: The name that the parent has given it.
+        demand: The name of its children's Demand.
+        id: For `lookup_batch` and the filter `batch_id` of that Demand.
+    """
+
+    name: str
+    demand: str
+    id: str
+
+
+@dataclass(frozen=True)
 class ItemStatus(Generic[Request, Result]):
     """An item at the moment of its lookup or its list.
 
@@ -53,6 +68,7 @@ class ItemStatus(Generic[Request, Result]):
             while it runs, and then `done`, `dead`, `cancelled` or `expired`.
         kind: As in its add.
         batch_id: The batch that has added it.
+        batches: Those that it has begun as a parent, also once it has ended. A list has none.
         fairness_key: Only a list has it, for open and dead items.
         created_at: When it was added, in UTC.
         attempts: The attempts that have begun since it was added or last redriven.
@@ -68,6 +84,7 @@ class ItemStatus(Generic[Request, Result]):
     state: str
     kind: str | None
     batch_id: str | None
+    batches: tuple[ItemBatch, ...]
     fairness_key: str | None
     created_at: datetime
     attempts: int
@@ -177,6 +194,7 @@ def read_status(
         state=item.state,
         kind=item.kind or None,
         batch_id=item.batch or None,
+        batches=tuple(ItemBatch(it.name, it.demand, it.id) for it in item.batches),
         fairness_key=item.fairness_key or None,
         created_at=datetime.fromtimestamp(item.created_epoch_ms / 1000, UTC),
         attempts=item.attempts,

@@ -2,6 +2,7 @@
 
 import asyncio
 import inspect
+import json
 import secrets
 import time
 from collections import Counter
@@ -77,6 +78,14 @@ class AddedItem:
         if restarts:
             self._checkpoint, self._generation = None, self._generation + 1
 
+    def _batches(self) -> list[pb.ItemBatch]:
+        entries = json.loads(self._checkpoint)["steps"] if self._checkpoint else []
+        return [
+            pb.ItemBatch(name=it["name"], demand=it["batch"]["demand"], id=it["batch"]["id"])
+            for it in entries
+            if "batch" in it
+        ]
+
     def _status(self, *, is_listed: bool) -> pb.ItemStatus:
         has_request = self.state == "dead" or (is_listed and self.outcome is None)
         return pb.ItemStatus(
@@ -84,6 +93,7 @@ class AddedItem:
             state=self.state,
             kind=self._add.kind,
             batch=self.batch_id,
+            batches=None if is_listed else self._batches(),
             fairness_key=self._add.fairness_key if is_listed and has_request else None,
             created_epoch_ms=self._created_epoch_ms,
             attempts=self.attempts,

@@ -9,6 +9,7 @@ import type {
 import { refusalMessage, unexpectedCommand } from "../../../http/grpc/opening-handler.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { refusal, type Result } from "../../../refusals/refusal.ts";
+import { batchesBytes } from "../../core/item-batches.ts";
 import { parseTicket } from "../../core/ticket.ts";
 import { pageBytes } from "../../queue/item-validation.ts";
 import { cursorAfter, listedBytes } from "../../service/item-pages.ts";
@@ -46,7 +47,7 @@ export class ProducerCalls {
           (await (call.case === "cancel" ? work.cancel(ticket) : work.item(ticket)));
         return responseOf(found, (it) => ({
           kind: { case: "item", value: this.#statusOf(it) },
-          sizeBytes: outcomeBytes(found) + (it.request?.length ?? 0),
+          sizeBytes: outcomeBytes(found) + (it.request?.length ?? 0) + batchesBytes(it.batches),
         }));
       }
       case "list": {
@@ -125,7 +126,10 @@ export class ProducerCalls {
       failedAttempts: item.failed,
       progress: progress?.text,
       outcome: outcome && outcomeOf(0n, ticket, { ok: true, value: item }),
-      batches: [],
+      batches: (item.batches ?? []).map((it) => ({
+        $typeName: "spillway.app.v1.ItemBatch",
+        ...it,
+      })),
       createdEpochMs: item.createdEpochMs ?? Math.round(nowEpochMs - (nowMs - item.createdAtMs)),
       failure: failure && { $typeName: "spillway.app.v1.Refusal", ...failure, retryAfterMs: 0 },
     };

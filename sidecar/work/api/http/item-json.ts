@@ -50,6 +50,8 @@ export interface ItemJson {
   readonly requestProtobuf?: string;
   /** Only set for an item that is read by its ticket. */
   readonly lastAttempts?: readonly AttemptJson[];
+  /** Only set for a parent that is read by its ticket. */
+  readonly batches?: ItemInfo["batches"];
 }
 
 /** Only a failed attempt has a message. A producer never gets a stack trace. */
@@ -116,6 +118,7 @@ function itemJson(item: ItemInfo, contracts: Contracts, clocks: ClockReadings): 
     state,
     kind,
     batch,
+    batches: item.batches?.length ? item.batches : undefined,
     fairnessKey,
     attempts: { acquired, failed },
     priority,

@@ -108,6 +108,19 @@ export const itemSchema = {
     state: itemStateSchema,
     kind: { type: "string" },
     batch: { type: "string", description: "The id of the batch that has added it." },
+    batches: {
+      type: "array",
+      description: "Only for a parent that is read by its ticket: the batches that it has begun.",
+      items: {
+        type: "object",
+        required: ["name", "demand", "id"],
+        properties: {
+          name: { type: "string" },
+          demand: { type: "string" },
+          id: { type: "string" },
+        },
+      },
+    },
     fairnessKey: { type: "string", description: "Only in a list, for an open or dead item." },
     attempts: {
       type: "object",

@@ -269,6 +269,19 @@ describe("a sleep", () => {
 });
 
 describe("the memory of checkpoints", () => {
+  test("counts the batches of an ended parent as retained, and frees its results", () => {
+    const stateAfter = (name: string, result: string) => {
+      const { rig, worker } = running({ retention: { maxBytes: 10_000 } });
+      const batch = { demand: "mails", id: "1.parent.0.send" };
+      worker.save(JSON.stringify({ steps: [{ name, batch, result }] }));
+      worker.complete();
+      rig.elapse(2_000);
+      return rig.queue.item(1)?.state;
+    };
+    const large = "x".repeat(20_000);
+    expect([stateAfter("send", large), stateAfter(large, "")]).toEqual(["done", undefined]);
+  });
+
   /** A pod that 100 running items fill to its limit. Its reserve is 4 MiB. */
   function full() {
     const queue = new FailingOver();

@@ -3,6 +3,7 @@ import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { createWorkService } from "../../../../../sidecar/work/node.ts";
+import type { Settlement } from "../../../../../sidecar/work/service/work-service.ts";
 import { MemoryDisk } from "../../../../support/memory-disk.ts";
 import { NodeCluster } from "../../../../support/node-cluster.ts";
 import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
@@ -30,6 +31,23 @@ describe.each(["backup", "forwarder"] as const)("at the %s", (role) => {
     const resumed = await pods.value(pod.work.setPaused("echo", false));
     expect([paused, resumed]).toEqual([{ hasChanged: true }, { hasChanged: true }]);
   });
+});
+
+test.each<[string, Settlement]>([
+  ["delayed", { kind: "release", reason: "", delayMs: 600_000 }],
+  ["dead", { kind: "reject", error: { code: "BAD", message: "", retryable: false, details: "" } }],
+  ["done", { kind: "complete", result: new Uint8Array() }],
+])("any pod finds the batches of a parent that is %s, after a failover", async (state, end) => {
+  const pods = await ReplicatedPods.start();
+  const [pod, worker] = [pods.role("forwarder"), await pods.worker()];
+  const ticket = await pods.add(pod);
+  const { lease } = await pods.cluster.pull(worker, "echo");
+  const steps = [{ name: "send", batch: { demand: "mails", id, pages: 1 } }];
+  const save = { kind: "save", checkpoint: Buffer.from(JSON.stringify({ steps })) } as const;
+  for (const it of [save, end]) await pods.value(worker.node.capabilities.settle(lease, it));
+  await pods.kill(pods.role("primary"));
+  const item = await pods.value(pod.work.item(ticket));
+  expect([item.state, item.batches]).toEqual([state, [{ name: "send", demand: "mails", id }]]);
 });
 
 test("neither a save nor a look is answered before the backup has confirmed it", async () => {

@@ -49,6 +49,15 @@ async function start(
   return { ...app, parents, mails, id, batchId: `1.${id}.0.send`, after };
 }
 
+test("a program finds the children of a parent that sleeps, and of a cancelled one", async () => {
+  const { parents, mails, id, batchId } = await start(upTo(3));
+  const batches = [{ name: "send", demand: "mails", id: batchId }];
+  expect((await parents.lookup(id))?.batches).toEqual(batches);
+  await parents.cancel(id);
+  expect((await parents.lookup(id))?.batches).toEqual(batches);
+  expect(await mails.cancelMany({ batchId })).toEqual({ changed: 3 });
+});
+
 describe("a parent ends", () => {
   test("after its last child, and a test sees the children as adds", async () => {
     const delayed = (at: unknown) => ({ kind: "mail", delayMs: at === 2 ? minuteMs : 0 });
