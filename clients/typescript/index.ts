@@ -73,6 +73,7 @@ export type {
   KindRequest,
   KindResult,
   Kinds,
+  WithoutKinds,
 } from "./work/kinds.ts";
 export type { ApplicationError, Outcome, SystemError } from "./work/outcome.ts";
 export type { SessionEntry, SessionVersion } from "./sessions/session-cache-manager.ts";

@@ -3,7 +3,14 @@ import type { BatchResult } from "./admin.ts";
 import type { ContractOptions } from "./contract-options.ts";
 import type { Demand } from "./demand.ts";
 import type { BatchItemOptions, BatchSource } from "./item-options.ts";
-import type { KindName, KindOptions, KindRequest, KindResult, Kinds } from "./kinds.ts";
+import type {
+  KindName,
+  KindOptions,
+  KindRequest,
+  KindResult,
+  Kinds,
+  WithoutKinds,
+} from "./kinds.ts";
 import type { AfterJson } from "./steps/after-json.ts";
 
 /** Options of a Capability: its contract, its name, and how it works. */
@@ -174,6 +181,7 @@ export interface BatchFunction {
     demand: Demand<Req, Res>,
     source: BatchSource<NoInfer<MessageInput<Req>>, Cursor>,
     options?: BatchItemOptions | ((request: NoInfer<MessageInput<Req>>) => BatchItemOptions),
+    ...none: WithoutKinds<Req>
   ): Promise<BatchResult>;
 }
 

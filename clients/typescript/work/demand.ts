@@ -39,7 +39,15 @@ import {
 import { ItemError, type Refusal, resultOf } from "./item-error.ts";
 import { Handle, type ItemHandle, type ResultOptions } from "./item-handle.ts";
 import { itemOptionTypes, type WorkItemOptions } from "./item-options.ts";
-import type { AnyRequest, KindName, KindOptions, KindRequest, KindResult, Kinds } from "./kinds.ts";
+import type {
+  AnyRequest,
+  KindName,
+  KindOptions,
+  KindRequest,
+  KindResult,
+  Kinds,
+  WithoutKinds,
+} from "./kinds.ts";
 import { decodeOutcome, type Outcome, refusedOutcome } from "./outcome.ts";
 import { closedRefusal, type Producer, Submission } from "./producer.ts";
 import {
@@ -150,7 +158,11 @@ export class Demand<Req = unknown, Res = unknown> {
    * const job = await mails.add({ to: "ann@example.com" }, { delayMs: 60_000 });
    * console.log(job.id);
    */
-  add(request: MessageInput<Req>, options?: WorkItemOptions): Promise<ItemHandle<Res>>;
+  add(
+    request: MessageInput<Req>,
+    options?: WorkItemOptions,
+    ...none: WithoutKinds<Req>
+  ): Promise<ItemHandle<Res>>;
   async add(request: MessageInput<Req>, options: WorkItemOptions = {}): Promise<ItemHandle<Res>> {
     return new Handle(ticketOf(await this.#add("add", request, options).accepted), this);
   }
@@ -180,6 +192,7 @@ export class Demand<Req = unknown, Res = unknown> {
     client: SqlClient,
     request: MessageInput<Req>,
     options?: TransactionItemOptions,
+    ...none: WithoutKinds<Req>
   ): Promise<ItemHandle<Res>>;
   async addInTransaction(
     client: SqlClient,
@@ -223,7 +236,11 @@ export class Demand<Req = unknown, Res = unknown> {
    * const signal = AbortSignal.timeout(30_000);
    * const receipt = await mails.addAndWait({ to: "ann@example.com" }, { signal });
    */
-  addAndWait(request: MessageInput<Req>, options?: WorkItemOptions & ResultOptions): Promise<Res>;
+  addAndWait(
+    request: MessageInput<Req>,
+    options?: WorkItemOptions & ResultOptions,
+    ...none: WithoutKinds<Req>
+  ): Promise<Res>;
   async addAndWait(
     request: MessageInput<Req>,
     { signal, ...options }: WorkItemOptions & ResultOptions = {},
@@ -266,6 +283,7 @@ export class Demand<Req = unknown, Res = unknown> {
   addMany(
     requests: Iterable<MessageInput<Req>> | AsyncIterable<MessageInput<Req>>,
     options?: WorkItemOptions | ((request: MessageInput<Req>, index: number) => WorkItemOptions),
+    ...none: WithoutKinds<Req>
   ): Promise<ItemHandle<Res>[]>;
   async addMany(
     requests: Iterable<MessageInput<Req>> | AsyncIterable<MessageInput<Req>>,

@@ -29,6 +29,15 @@ export type KindResult<Work> = Work extends (...given: never) => infer Res ? Awa
 /** The options of an item, which must name its kind. */
 export type KindOptions<Kind, Options = WorkItemOptions> = Options & { readonly kind: Kind };
 
+/**
+ * No further arguments. With `Kinds` it asks for an impossible one, so the compiler sets this
+ * overload aside. It then reports a wrong kind or request itself, and not that no overload matches.
+ * The condition is written so that it also holds for a `Req` that is a type parameter.
+ */
+export type WithoutKinds<Req> = [Req & object] extends [object & { readonly [functions]?: never }]
+  ? []
+  : [never];
+
 /** The request of any item of a Demand. With kinds, it is the union of their requests. */
 export type AnyRequest<Req> =
   Req extends Kinds<infer Functions> ? KindRequest<Functions[keyof Functions]> : Req;

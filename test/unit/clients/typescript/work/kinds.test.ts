@@ -4,6 +4,7 @@ import {
   type Demand,
   type ItemHandle,
   type Kinds,
+  type MessageInput,
   RetryableError,
   type SqlClient,
   type WorkContext,
@@ -145,6 +146,16 @@ export function functionsFitTheirKinds() {
 
 export function genericCodeCompiles<Res>(demand: Demand<string, Res>): Promise<Res> {
   return demand.addAndWait("a", { kind: "any" });
+}
+
+export async function aGenericRequestCompiles<Req>(
+  demand: Demand<Req>,
+  request: MessageInput<Req>,
+  job: WorkContext,
+) {
+  await demand.add(request);
+  await demand.addMany([request], { kind: "any" });
+  await job.batch("a", demand, [request]);
 }
 
 export function aParentCompiles(
