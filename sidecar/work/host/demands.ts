@@ -434,8 +434,10 @@ export class Demands {
 /** The refusal of a batch in a Demand with the durability Memory or Disk. */
 export function noBatchesIn(demand: string): Result<never> {
   const detail =
-    `The Demand ${demand} has a queue in each pod, so a parent could not find its batch again. ` +
-    "Give it the durability Replicated or Postgres.";
+    `The Demand ${demand} has the durability Memory or Disk, and so a queue in each node. A ` +
+    "parent that goes on at another node could not find its batch again. Under `spillway run`, " +
+    "set queue.durability to Postgres. In a cluster and under `spillway up`, Replicated works " +
+    "too. A program without a sidecar needs one for batches.";
   return refusal("INVALID_ARGUMENT", detail);
 }
 

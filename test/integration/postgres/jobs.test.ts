@@ -3,6 +3,8 @@
  * Demand of its own. ../clients/contract.test.ts has what all durabilities promise.
  */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { Capability, Demand, type WorkContext } from "../../../clients/typescript/index.ts";
+import { Program } from "../../../clients/typescript/program.ts";
 import { batchLimits } from "../../../sidecar/work/core/batch-id.ts";
 import { eventually } from "../../support/eventually.ts";
 import { GrpcCall, grpcClient, produce, work } from "../../support/grpc-client.ts";
@@ -23,6 +25,7 @@ const demands = {
   sealed: {},
   nested: {},
   huge: {},
+  family: {},
   idle: { retention: { maxAge: "10s" } },
 };
 type Name = keyof typeof demands;
@@ -90,6 +93,15 @@ function worker(capability: Name) {
   };
 }
 
+/** Makes an object of the SDK that uses this node. */
+function clientAt<T extends { close(): Promise<void> }>(node: string, make: () => T): T {
+  const program = new Program();
+  program.config.useSidecar(nodes.socketOf(node));
+  const client = program.run(make);
+  onTestFinished(() => client.close());
+  return client;
+}
+
 /** Ends the term, and waits for the next. */
 async function failOver(demand: Name): Promise<void> {
   const [{ term }] = await sql(
@@ -116,7 +128,8 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
   beforeAll(async () => {
     server = await PostgresServer.start();
     const uri = server.uriOf(await server.createHostileDatabase("shop"));
-    const plan = { demands, concurrency: 8, nodes: { a: uri, b: uri, worker: undefined } };
+    const all = { ...demands, local: { queue: { durability: undefined } } };
+    const plan = { demands: all, concurrency: 8, nodes: { a: uri, b: uri, worker: undefined } };
     nodes = await PostgresNodes.start(plan);
     for (const name of Object.keys(demands)) await nodes.primaryOf(name);
   });
@@ -246,6 +259,25 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     expect(deliveries.map(({ run }) => run)).toEqual([undefined, undefined, 2, 3]);
     const { createdEpochMs } = await call("lookup", ticket);
     expect(deliveries).toMatchObject(Array(4).fill({ createdEpochMs }));
+  });
+
+  test("a batch that the default of `run` refuses works here, and a lookup has it", async () => {
+    const family = clientAt("a", () => new Demand("family"));
+    const local = clientAt("a", () => new Demand("local"));
+    const parent = (name: string, job: WorkContext) =>
+      job.batch("all", name === "local" ? local : family, [1, 2], { kind: "child" });
+    for (const name of ["family", "local"]) {
+      clientAt("worker", () => new Capability(name, { parent, child: () => null }));
+    }
+    const refusal = { code: "INVALID_ARGUMENT", message: expect.stringContaining("Postgres") };
+    await expect(local.addAndWait("local", { kind: "parent" })).rejects.toMatchObject(refusal);
+    expect(await local.addAndWait("family", { kind: "parent" })).toMatchObject({ done: 2 });
+    const { id } = await family.add("family", { kind: "parent" });
+    await family.result(id);
+    await failOver("family");
+    const batches = [{ name: "all", demand: "family", id: `1.${id}.0.all` }];
+    expect((await family.lookup(id))?.batches).toEqual(batches);
+    expect((await nodes.call("b", `GET /v1/items/${id}`)).batches).toEqual(batches);
   });
 
   test("a pause outlives a failover", async () => {
