@@ -1,5 +1,5 @@
 /**
- * Finds a parent's batches in the checkpoint of a client (clients/typescript/work/steps.ts). They
+ * Finds a parent's batches in the checkpoint of a client (clients/typescript/work/steps/). They
  * are only shown, and the queue decides nothing by them. A worker may save any bytes. The rest of a
  * checkpoint is as secret as a payload, so only these three fields leave it.
  */

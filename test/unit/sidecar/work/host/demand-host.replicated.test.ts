@@ -74,7 +74,11 @@ describe("an outcome", () => {
     await pods.kill(pods.role("primary"));
     await pods.work();
     expect(feed.map(({ item }) => item.ticket)).toEqual(tickets);
-    const { lastAttempts: _, ...looked } = await pods.value(adder.work.item(tickets[0] ?? ""));
+    const {
+      lastAttempts: _,
+      batches: _batches,
+      ...looked
+    } = await pods.value(adder.work.item(tickets[0] ?? ""));
     expect(feed[0]?.item).toEqual({
       ...looked,
       createdAtMs: expect.closeTo(looked.createdAtMs, -2),
