@@ -246,6 +246,7 @@ export function readItemDetails(from: WireReader, end: number): pb.ItemDetails {
 export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   const end = to.size;
   if (it.createdEpochMs !== undefined) to.double(561, it.createdEpochMs);
+  if (it.isSleepDelay !== undefined) to.bool(536, it.isSleepDelay);
   if (it.batchState !== undefined) to.uint32(522, app_work.writeBatch(to, it.batchState));
   if (it.checkpoint !== undefined) to.uint32(514, writeCheckpoint(to, it.checkpoint));
   if (it.maxAttempts !== undefined) to.uint32(504, it.maxAttempts);
@@ -298,8 +299,8 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
 }
 
 export function readItem(from: WireReader, end: number): pb.Item {
-  from.count(49);
-  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, submitter: undefined, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, kind: undefined, batch: undefined, maxAttempts: undefined, checkpoint: undefined, batchState: undefined, createdEpochMs: undefined };
+  from.count(50);
+  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, submitter: undefined, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, kind: undefined, batch: undefined, maxAttempts: undefined, checkpoint: undefined, batchState: undefined, createdEpochMs: undefined, isSleepDelay: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
@@ -350,6 +351,7 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 514: it.checkpoint = readCheckpoint(from, from.end()); break;
     case 522: it.batchState = app_work.readBatch(from, from.end()); break;
     case 561: it.createdEpochMs = from.double(); break;
+    case 536: it.isSleepDelay = from.bool(); break;
     default: from.skip(tag);
   }
   return it;
@@ -483,6 +485,7 @@ export function readSystemError(from: WireReader, end: number): pb.SystemError {
 
 export function writeAttemptError(to: WireWriter, it: Init<pb.AttemptError>): number {
   const end = to.size;
+  if (it.step !== undefined) to.string(58, it.step);
   if (it.stack !== undefined) to.string(50, it.stack);
   if (it.durationMs !== undefined && it.durationMs !== 0) to.double(41, it.durationMs);
   if (it.startedMsAgo !== undefined && it.startedMsAgo !== 0) to.double(33, it.startedMsAgo);
@@ -493,8 +496,8 @@ export function writeAttemptError(to: WireWriter, it: Init<pb.AttemptError>): nu
 }
 
 export function readAttemptError(from: WireReader, end: number): pb.AttemptError {
-  from.count(6);
-  const it: pb.AttemptError = { $typeName: "spillway.queues.v1.AttemptError", code: undefined, message: "", worker: "", startedMsAgo: 0, durationMs: 0, stack: undefined };
+  from.count(7);
+  const it: pb.AttemptError = { $typeName: "spillway.queues.v1.AttemptError", code: undefined, message: "", worker: "", startedMsAgo: 0, durationMs: 0, stack: undefined, step: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.code = from.string(); break;
     case 18: it.message = from.string(); break;
@@ -502,6 +505,7 @@ export function readAttemptError(from: WireReader, end: number): pb.AttemptError
     case 33: it.startedMsAgo = from.double(); break;
     case 41: it.durationMs = from.double(); break;
     case 50: it.stack = from.string(); break;
+    case 58: it.step = from.string(); break;
     default: from.skip(tag);
   }
   return it;

@@ -289,6 +289,7 @@ export function readSaved(from: WireReader, end: number): pb.Saved {
 export function writeRenew(to: WireWriter, it: Init<pb.Renew>): number {
   const end = to.size;
   if (it.sentAtMs !== undefined) to.double(321, it.sentAtMs);
+  for (let at = it.steps?.length ?? 0; at-- > 0; ) to.string(34, it.steps![at]!);
   if (it.progressText !== undefined && it.progressText !== "") to.string(26, it.progressText);
   if (it.progress !== undefined && it.progress !== false) to.bool(16, it.progress);
   for (let at = it.leases?.length ?? 0; at-- > 0; ) to.uint32(10, writeLease(to, it.leases![at]!));
@@ -296,12 +297,13 @@ export function writeRenew(to: WireWriter, it: Init<pb.Renew>): number {
 }
 
 export function readRenew(from: WireReader, end: number): pb.Renew {
-  from.count(4);
-  const it: pb.Renew = { $typeName: "spillway.work.v1.Renew", leases: [], progress: false, progressText: "", sentAtMs: undefined };
+  from.count(5);
+  const it: pb.Renew = { $typeName: "spillway.work.v1.Renew", leases: [], progress: false, progressText: "", steps: [], sentAtMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.leases.push(readLease(from, from.end())); break;
     case 16: it.progress = from.bool(); break;
     case 26: it.progressText = from.string(); break;
+    case 34: it.steps.push(from.string()); break;
     case 321: it.sentAtMs = from.double(); break;
     default: from.skip(tag);
   }
@@ -364,6 +366,7 @@ export function readNotReady(from: WireReader, end: number): pb.NotReady {
 
 export function writeApplicationError(to: WireWriter, it: Init<pb.ApplicationError>): number {
   const end = to.size;
+  if (it.step !== undefined) to.string(50, it.step);
   if (it.stack !== undefined) to.string(42, it.stack);
   if (it.details !== undefined && it.details !== "") to.string(34, it.details);
   if (it.retryable !== undefined && it.retryable !== false) to.bool(24, it.retryable);
@@ -373,14 +376,15 @@ export function writeApplicationError(to: WireWriter, it: Init<pb.ApplicationErr
 }
 
 export function readApplicationError(from: WireReader, end: number): pb.ApplicationError {
-  from.count(5);
-  const it: pb.ApplicationError = { $typeName: "spillway.work.v1.ApplicationError", code: "", message: "", retryable: false, details: "", stack: undefined };
+  from.count(6);
+  const it: pb.ApplicationError = { $typeName: "spillway.work.v1.ApplicationError", code: "", message: "", retryable: false, details: "", stack: undefined, step: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.code = from.string(); break;
     case 18: it.message = from.string(); break;
     case 24: it.retryable = from.bool(); break;
     case 34: it.details = from.string(); break;
     case 42: it.stack = from.string(); break;
+    case 50: it.step = from.string(); break;
     default: from.skip(tag);
   }
   return it;

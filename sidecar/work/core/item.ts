@@ -58,6 +58,8 @@ export interface ApplicationErrorInfo {
   readonly details: string;
   /** Only in a settlement. An outcome has none, because it goes to the producer. */
   readonly stack?: string | undefined;
+  /** The step that has failed. An outcome has none either, because a name may quote the request. */
+  readonly step?: string | undefined;
 }
 
 /** Why an attempt failed. */
@@ -67,6 +69,8 @@ export interface AttemptError {
   readonly message: string;
   /** The worker's stack trace. At most one attempt of an item retains it. */
   readonly stack?: string | undefined;
+  /** The step that has failed, or that was last known to run. It is as secret as the request. */
+  readonly step?: string | undefined;
 }
 
 /** One attempt at an item. Unless it has failed, it has no code and an empty message. */
@@ -91,6 +95,7 @@ export interface ItemDetails {
   readonly attempts: readonly Attempt[];
   readonly failure: AttemptError | undefined;
   readonly waitsForRetry: boolean;
+  readonly isSleeping: boolean;
   /** It is as secret as the request. */
   readonly checkpoint: Uint8Array | undefined;
 }
@@ -169,6 +174,8 @@ export interface ItemLease {
   progressUntilMs: number;
   /** Undefined until the application reports progress. */
   progress: Progress | undefined;
+  /** The running step, as the last Renew has named it. Only a live lease has one. */
+  step?: string | undefined;
   /** Undefined exactly while the lease is live. */
   end: LeaseEnd | undefined;
   /** It lapsed after the start, but no failed attempt was counted. */
@@ -316,6 +323,8 @@ export class Item implements ItemInit {
   holds = 0;
   /** See `waitsForRetry`. The lease cannot tell, because a restart from a disk drops it. */
   isRetryDelay = false;
+  /** Its worker has asked for the delay. An item may sleep without a checkpoint. */
+  isSleepDelay = false;
   /** The item is dead, and a newer request of its unique key has been granted since. */
   isSuperseded = false;
   run = 1;

@@ -4,6 +4,9 @@ import { oneLine } from "./one-line.ts";
 /** A demand retains at most this many characters. Source: work.proto. */
 const maxProgressLength = 256;
 
+/** Clients allow a step's name this many bytes, so none of theirs is cut. */
+export const maxStepLength = 256;
+
 /** The progress that an application last reported for an item, in a heartbeat. */
 export interface Progress {
   /** One line of free text. */
@@ -25,4 +28,9 @@ export function progressOf({ progressText }: Renew, nowMs: number): Progress | u
 
 export function progressAge({ text, reportedAtMs }: Progress, nowMs: number): ProgressAge {
   return { text, ageMs: nowMs - reportedAtMs };
+}
+
+/** Limits the name of a step that a program has sent. An empty name means no step. */
+export function stepNameOf(text: string | undefined): string | undefined {
+  return text ? text.slice(0, maxStepLength).toWellFormed() : undefined;
 }

@@ -247,6 +247,7 @@ export class OwnQueues implements OwnQueueService {
       code: details.failure?.code,
       message: details.failure?.message.slice(0, maxMessageLength),
       waitsForRetry: details.waitsForRetry,
+      isSleeping: details.isSleeping,
       checkpointBytes: details.checkpoint?.length || undefined,
       preview: details.request && previewOf(details.request, contract, previewLength),
     };

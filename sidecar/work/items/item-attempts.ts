@@ -6,6 +6,7 @@
 import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { maxStackLength } from "../../../runtime/pure/stack-trace.ts";
 import { type Attempt, type AttemptError, Item, type KnownItem } from "../core/item.ts";
+import { maxStepLength } from "../core/progress.ts";
 
 /** How many attempts an item retains, and the characters of each message (1,024 with the code). */
 const normalLimits = { maxAttempts: 10, maxLength: 960 } as const;
@@ -22,13 +23,18 @@ export function truncateAttempts(attempts: readonly Attempt[], isBrief = false):
   const { maxAttempts, maxLength } = isBrief ? briefLimits : normalLimits;
   const latest = attempts.slice(-maxAttempts);
   const stackAt = latest.findLastIndex(({ stack }) => stack !== undefined);
-  return latest.map(({ worker, code, message, stack = "", ...rest }, index) => ({
-    ...rest,
-    ...(index === stackAt && { stack: truncate(stack, maxStackLength) }),
-    worker: truncate(worker, maxNameLength),
-    code: code === undefined ? undefined : truncate(code, maxNameLength),
-    message: truncate(message, maxLength),
-  }));
+  return latest.map(({ worker, code, message, stack = "", step: name = "", ...rest }, index) => {
+    const step = isBrief ? "" : truncate(name, maxStepLength);
+    return {
+      ...rest,
+      ...(index === stackAt && { stack: truncate(stack, maxStackLength) }),
+      ...(step !== "" && { step }),
+      worker: truncate(worker, maxNameLength),
+      code: code === undefined ? undefined : truncate(code, maxNameLength),
+      // The two share one limit, so that the largest record still fits into a message.
+      message: truncate(message, maxLength - step.length),
+    };
+  });
 }
 
 /** Returns the attempts without their stack trace. */
@@ -39,8 +45,8 @@ export function withoutStack(attempts: readonly Attempt[]): Attempt[] {
 /** An upper bound on the memory of an item's stored attempts. */
 export function attemptBytes({ attempts }: KnownItem): number {
   let bytes = 0;
-  for (const { worker, code = "", message, stack = "" } of attempts) {
-    const length = worker.length + code.length + message.length + stack.length;
+  for (const { worker, code = "", message, stack = "", step = "" } of attempts) {
+    const length = worker.length + code.length + message.length + stack.length + step.length;
     bytes += attemptOverheadBytes + 2 * length;
   }
   return bytes;
@@ -56,8 +62,8 @@ export function countErrorChars({
   if (kind?.case === "error" || kind?.case === "system") {
     length += kind.value.code.length + kind.value.message.length;
   }
-  for (const { worker, code = "", message, stack = "" } of errors) {
-    length += worker.length + code.length + message.length + stack.length;
+  for (const { worker, code = "", message, stack = "", step = "" } of errors) {
+    length += worker.length + code.length + message.length + stack.length + step.length;
   }
   return length;
 }
@@ -75,8 +81,8 @@ export function endedAttempts(item: KnownItem): readonly Attempt[] {
 export function lastAttempts(item: KnownItem, nowMs: number): readonly Attempt[] {
   const lease = item.state === "leased" ? item.lease : undefined;
   if (lease?.startedAtMs === undefined) return endedAttempts(item);
-  const { provider, startedAtMs } = lease;
-  return withLast(item, "running", { worker: provider.nodeId, startedAtMs, untilMs: nowMs });
+  const { provider, startedAtMs, step } = lease;
+  return withLast(item, "running", { worker: provider.nodeId, startedAtMs, untilMs: nowMs, step });
 }
 
 /**
@@ -98,11 +104,11 @@ export function failureOf({ outcome, attempts }: KnownItem): AttemptError | unde
 function withLast(
   { attempts }: KnownItem,
   end: Attempt["end"],
-  last: { readonly worker: string; readonly startedAtMs: number; readonly untilMs: number },
+  last: Pick<Attempt, "worker" | "startedAtMs" | "step"> & { readonly untilMs: number },
 ): Attempt[] {
-  const { worker, startedAtMs, untilMs } = last;
+  const { worker, startedAtMs, untilMs, step } = last;
   const durationMs = untilMs - startedAtMs;
-  const attempt = { worker, startedAtMs, durationMs, end, code: undefined, message: "" };
+  const attempt = { worker, startedAtMs, durationMs, end, code: undefined, message: "", step };
   return attempts.length === 0
     ? [attempt]
     : [...attempts.slice(1 - normalLimits.maxAttempts), attempt];

@@ -297,6 +297,7 @@ export class ItemStore {
     this.#countPending(item, -1);
     this.kinds.countState(item, -1);
     Object.assign(item, replacement);
+    item.isSleepDelay = false;
     this.kinds.countState(item, 1);
     // Another system may know the step keys of the old request.
     if (item.delivery > 0) item.checkpoint = checkpointOfNextRun(item, true);
@@ -352,11 +353,12 @@ export class ItemStore {
   }
 
   /** Records that the attempt at a leased item has failed. */
-  recordFailure(item: Item, { code, message, stack }: AttemptError, nowMs: number): void {
+  recordFailure(item: Item, { code, message, stack, step }: AttemptError, nowMs: number): void {
     const { provider, startedAtMs = nowMs } = item.lease ?? {};
     const attempt = { worker: provider?.nodeId ?? "", startedAtMs, end: "failed" } as const;
     const durationMs = nowMs - startedAtMs;
-    this.#setAttempts(item, [...item.attempts, { ...attempt, durationMs, code, message, stack }]);
+    const error = { code, message, stack, step };
+    this.#setAttempts(item, [...item.attempts, { ...attempt, durationMs, ...error }]);
   }
 
   /** Takes back the last attempt of a pending item, because its result has come after all. */
@@ -608,6 +610,7 @@ export class ItemStore {
     const startedAtMs = item.lease?.startedAtMs;
     if (startedAtMs !== undefined) this.#times?.ranMs.push(nowMs - startedAtMs);
     if (item.lease !== undefined) this.workers.count(item.lease, nowMs);
+    if (item.lease?.step !== undefined) item.lease.step = undefined;
     takeFromProvider(item);
     this.limiter.countRunning(laneOf(item).key, -1);
   }
@@ -620,6 +623,7 @@ export class ItemStore {
     }
     this.#setState(item, "ready");
     item.isRetryDelay = false;
+    item.isSleepDelay = false;
     this.ready.add(item);
     this.ready.uniqueKeys.review(item);
     this.reschedule(item);

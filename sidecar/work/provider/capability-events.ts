@@ -85,7 +85,8 @@ export type Settlement =
       readonly delayMs?: number;
       readonly cause?: ReleaseCause;
     }
-  | { readonly kind: "heartbeat"; readonly progress?: string }
+  /** `step` names the running step, or is empty if none runs. By itself it is no progress. */
+  | { readonly kind: "heartbeat"; readonly progress?: string; readonly step?: string }
   /** The reply comes when the queue has committed the checkpoint. The lease goes on. */
   | { readonly kind: "save"; readonly checkpoint: Uint8Array };
 

@@ -375,7 +375,8 @@ export class CapabilityPool {
       if (lease.phase === "ended") state.leases.remove(lease);
       if (lease.phase !== "running") continue;
       const message = "the application's connection closed while it worked on the item";
-      const error = { code: "APPLICATION_GONE", message, retryable: true, details: "" };
+      const { step } = lease;
+      const error = { code: "APPLICATION_GONE", message, retryable: true, details: "", step };
       settle(state, lease, { settlement: { kind: "fail", error }, calls: [] }, nowMs);
     }
   }

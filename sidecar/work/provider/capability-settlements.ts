@@ -18,9 +18,10 @@ import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
 import { shortenStack } from "../../../runtime/pure/stack-trace.ts";
 import { type ApplicationErrorInfo, type ItemState, itemStates } from "../core/item.ts";
 import { staleRefusal } from "./lapsed-lease.ts";
-import { renewMessage } from "./lease-renewal.ts";
+import { renewMessage, reportStepSoon } from "./lease-renewal.ts";
 import { maxCheckpointBytes, maxDurationMs } from "../core/limits.ts";
 import { toDemand } from "../core/messages.ts";
+import { stepNameOf } from "../core/progress.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import { leaseRefusal } from "../core/ticket.ts";
 
@@ -228,17 +229,29 @@ function handleHeartbeat(
   nowMs: number,
 ): void {
   if (lease.phase === "running") {
-    const sentAtMs = lease.target.term !== undefined ? nowMs : undefined;
-    const renew = renewMessage([lease.wire], true, heartbeat.progress, sentAtMs);
-    if (state.trySend(lease.target, renew) && sentAtMs === undefined) {
-      lease.untilMs = nowMs + lease.target.leaseDurationMs;
-      state.leases.schedule(lease, lease.untilMs);
-    }
+    const { progress, step } = heartbeat;
+    if (step !== undefined) lease.step = stepNameOf(step);
+    if (step !== undefined && progress === undefined) reportStepSoon(lease, nowMs);
+    else reportProgress(state, lease, progress, nowMs);
     state.reply(call, { kind: "settled", state: "leased", cancelled: false });
   } else if (lease.phase === "ended" && lease.endReason === "CANCELLED") {
     state.reply(call, { kind: "settled", state: "cancelled", cancelled: true });
   } else {
     refuse(state, call, staleRefusal(lease));
+  }
+}
+
+function reportProgress(
+  state: CapabilityState,
+  lease: HeldLease,
+  text: string | undefined,
+  nowMs: number,
+): void {
+  const sentAtMs = lease.target.term !== undefined ? nowMs : undefined;
+  const renew = renewMessage([lease], true, text, sentAtMs);
+  if (state.trySend(lease.target, renew) && sentAtMs === undefined) {
+    lease.untilMs = nowMs + lease.target.leaseDurationMs;
+    state.leases.schedule(lease, lease.untilMs);
   }
 }
 
@@ -338,6 +351,7 @@ function errorMessage(error: ApplicationErrorInfo): ApplicationError {
     retryable: error.retryable,
     details: error.details.length <= 16_384 ? error.details : "",
     stack: error.stack ? shortenStack(error.stack) : undefined,
+    step: stepNameOf(error.step),
   };
 }
 

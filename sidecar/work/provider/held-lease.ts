@@ -46,6 +46,8 @@ export interface HeldLease {
   /** A replicated queue has acknowledged a renewal of it. */
   wasRenewed?: true;
   settlement: PendingSettlement | undefined;
+  /** The step that the application runs. */
+  step?: string | undefined;
   /** The last checkpoint that the queue has confirmed, or else that of the delivery. */
   checkpoint?: Uint8Array;
   /** Its latest Save. It has a message and calls until the demand has responded. */

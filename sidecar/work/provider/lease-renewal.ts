@@ -5,11 +5,17 @@
  * a Renew is sent, but when it is acknowledged, and then from the time of sending. A delivery may
  * have been held back, so its lease counts from the last acknowledged Renew before it. Therefore
  * Renew is also sent without leases, and each new lease is renewed once.
+ *
+ * Each Renew names the running steps of its leases. A change of step sends no message of its own,
+ * but brings the channel's next Renew forward. The queue does not store these names in its records.
  */
-import type { Lease, Renewed, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { Renewed, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { CapabilityState } from "./capability-state.ts";
-import { leaseKey, type PoolChannel } from "./held-lease.ts";
+import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
 import { maxLeasesPerMessage, toDemand } from "../core/messages.ts";
+
+/** The queue learns of a step within this time. Steps cause at most one renewal in it. */
+const stepReportMs = 1_000;
 
 /**
  * Renews the leases that the sidecar keeps alive.
@@ -23,7 +29,7 @@ export function renewLeases(
 ): void {
   const { target } = channel;
   channel.renewAtMs = nowMs + target.leaseDurationMs / 3;
-  let leases: Lease[] = [];
+  let leases: HeldLease[] = [];
   const sentAtMs = target.term !== undefined ? nowMs : undefined;
   const flush = (): void => {
     if (leases.length > 0 || sentAtMs !== undefined)
@@ -34,7 +40,7 @@ export function renewLeases(
     const isNew = sentAtMs !== undefined && lease.wasRenewed !== true;
     const isDue = !onlyAutoRenewed || lease.autoRenewed || isNew;
     if (lease.phase !== "running" || !isDue) continue;
-    leases.push(lease.wire);
+    leases.push(lease);
     if (lease.autoRenewed && sentAtMs === undefined) {
       lease.untilMs = nowMs + target.leaseDurationMs;
       state.leases.schedule(lease, lease.untilMs);
@@ -42,6 +48,11 @@ export function renewLeases(
     if (leases.length >= maxLeasesPerMessage) flush();
   }
   flush();
+}
+
+export function reportStepSoon({ target: { channel } }: HeldLease, nowMs: number): void {
+  if (channel === undefined || channel.phase === "asking") return;
+  channel.renewAtMs = Math.min(channel.renewAtMs, nowMs + stepReportMs);
 }
 
 /** Extends the leases whose renewal a replicated queue has acknowledged. */
@@ -69,12 +80,20 @@ export function handleRenewed(
  * @param sentAtMs asks for an acknowledgement.
  */
 export function renewMessage(
-  leases: Lease[],
+  held: readonly HeldLease[],
   progress: boolean,
   progressText = "",
   sentAtMs?: number,
 ): ToDemand {
-  const value = { $typeName: "spillway.work.v1.Renew", leases, progress, progressText } as const;
+  const leases = held.map(({ wire }) => wire);
+  const steps = held.some(({ step }) => step) ? held.map(({ step = "" }) => step) : [];
+  const value = {
+    $typeName: "spillway.work.v1.Renew",
+    leases,
+    progress,
+    progressText,
+    steps,
+  } as const;
   return toDemand({
     case: "renew",
     value: sentAtMs === undefined ? value : { ...value, sentAtMs },
@@ -86,6 +105,7 @@ export function resendPending(state: CapabilityState, channel: PoolChannel, nowM
   for (const lease of channel.target.leases.values()) {
     if (lease.phase === "running") {
       state.sendStarted(lease);
+      if (lease.step !== undefined) reportStepSoon(lease, nowMs);
       if (lease.save?.message !== undefined) state.send(channel, lease.save.message);
       if (lease.autoRenewed && channel.target.term === undefined) {
         lease.untilMs = nowMs + channel.target.leaseDurationMs;

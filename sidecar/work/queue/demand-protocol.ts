@@ -34,7 +34,7 @@ import { maxLeasesPerMessage, toProvider } from "../core/messages.ts";
 import { largestPayloadBytes, maxCheckpointBytes, maxDurationMs } from "../core/limits.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import { fitsReserve } from "./queue-full.ts";
-import { progressOf } from "../core/progress.ts";
+import { progressOf, stepNameOf } from "../core/progress.ts";
 
 /** The channel that a message arrived on, and when. */
 interface Arrival {
@@ -160,7 +160,7 @@ function handleRenew(state: DemandState, from: Arrival, renew: Renew): void {
   const { durationMs, progressTimeoutMs } = state.options.lease;
   const progress = progressOf(renew, nowMs);
   const renewed: Lease[] = [];
-  for (const lease of renew.leases) {
+  for (const [index, lease] of renew.leases.entries()) {
     const item = heldItem(state, channel, lease);
     if (item?.lease === undefined) {
       const known = state.store.get(Number(lease.sequence));
@@ -172,6 +172,7 @@ function handleRenew(state: DemandState, from: Arrival, renew: Renew): void {
       item.lease.progressUntilMs = nowMs + (progressTimeoutMs ?? Infinity);
     }
     if (progress !== undefined) item.lease.progress = progress;
+    item.lease.step = stepNameOf(renew.steps[index]);
     renewed.push(lease);
   }
   const { sentAtMs } = renew;
@@ -424,5 +425,6 @@ function errorInfoOf(
     retryable: retryable && error.retryable,
     details: error.details.length <= 16_384 ? error.details : "",
     stack: error.stack,
+    step: error.step,
   };
 }

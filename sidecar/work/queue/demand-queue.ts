@@ -461,6 +461,7 @@ export class DemandQueue {
       attempts: lastAttempts(item, nowMs),
       failure: failureOf(item),
       waitsForRetry: waitsForRetry(item),
+      isSleeping: item.state === "delayed" && item.isSleepDelay,
       checkpoint:
         item instanceof Item && checkpointBytes(item) > 0 ? item.checkpoint?.data : undefined,
     };

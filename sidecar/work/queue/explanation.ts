@@ -4,13 +4,7 @@
  */
 import { creditOf, type DemandChannel } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
-import {
-  checkpointBytes,
-  type KnownItem,
-  type DemandProvider,
-  Item,
-  type ItemState,
-} from "../core/item.ts";
+import { type KnownItem, type DemandProvider, Item, type ItemState } from "../core/item.ts";
 import { type LimitReason, limitReasons } from "./limit-reasons.ts";
 import { type ProgressAge, progressAge } from "../core/progress.ts";
 
@@ -40,7 +34,7 @@ export type Reason =
    */
   | { readonly code: "DEMAND_REMOVED"; readonly remainingMs: number }
   | { readonly code: "PAUSED"; readonly by: "manifest" | "call" }
-  /** The item has a checkpoint, and its worker has given it back until a later time. */
+  /** The item's worker has given it back until a later time. */
   | { readonly code: "SLEEPING"; readonly remainingMs: number }
   /** A worker has lately given back an item of this kind, because it lacks the code. */
   | { readonly code: "KIND_UNKNOWN"; readonly kind: string }
@@ -117,13 +111,12 @@ function reasonsOf(state: DemandState, item: KnownItem, nowMs: number): Reason[]
   switch (item.state) {
     case "delayed": {
       const remainingMs = Math.max(0, item.delayedUntilMs - nowMs);
-      const { kind = "", failed, isRetryDelay, delivery } = item;
+      const { kind = "", failed, isRetryDelay, isSleepDelay, delivery } = item;
       const wasReleased = delivery > 0 && !isRetryDelay;
       const isUnknown = wasReleased && state.store.kinds.isUnknown(kind, nowMs);
-      const sleeps = wasReleased && checkpointBytes(item) > 0;
       return [
         ...(isUnknown ? [{ code: "KIND_UNKNOWN", kind } as const] : []),
-        sleeps ? { code: "SLEEPING", remainingMs } : { code: "DELAYED", remainingMs, failed },
+        isSleepDelay ? { code: "SLEEPING", remainingMs } : { code: "DELAYED", remainingMs, failed },
         ...queueWideReasons(state, nowMs),
       ];
     }

@@ -72,6 +72,7 @@ export function toRecord(
     contractTag: pending?.contractTag ?? 0,
     holds: pending?.holds || undefined,
     isRetryDelay: pending?.isRetryDelay || undefined,
+    isSleepDelay: pending?.isSleepDelay || undefined,
     isSuperseded: pending?.isSuperseded || undefined,
     scheduleEpochMs: pending?.scheduledEpochMs,
     kind: item.kind,
@@ -162,6 +163,7 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
   item.delivery = wrapNumber(record.delivery);
   item.holds = clampCount(record.holds ?? 0);
   item.isRetryDelay = record.isRetryDelay ?? false;
+  item.isSleepDelay = record.isSleepDelay ?? false;
   item.isSuperseded = record.isSuperseded ?? false;
   item.checkpoint = record.checkpoint && {
     data: record.checkpoint.data,
@@ -180,10 +182,10 @@ type AttemptFields = Pick<ItemRecord, "errors" | "worker" | "startedMsAgo" | "du
 /** @param nowMs is on the same clock as the attempts. */
 function attemptsToRecord(attempts: readonly Attempt[], nowMs: number): AttemptFields {
   const fields: AttemptFields = { errors: [], worker: "", startedMsAgo: 0, durationMs: 0 };
-  for (const { worker, startedAtMs, durationMs, end, code, message, stack } of attempts) {
+  for (const { worker, startedAtMs, durationMs, end, code, message, stack, step } of attempts) {
     const attempt = { worker, startedMsAgo: nowMs - startedAtMs, durationMs };
     if (end !== "failed") return { errors: fields.errors, ...attempt };
-    const error = { code, message, stack, ...attempt };
+    const error = { code, message, stack, step, ...attempt };
     fields.errors.push({ $typeName: "spillway.queues.v1.AttemptError", ...error });
   }
   return fields;
@@ -204,6 +206,7 @@ function attemptsFromRecord(
     code: from.code,
     message: from.message ?? "",
     stack: from.stack,
+    step: from.step,
   });
   const failed = record.errors.map((error) => attemptOf(error, "failed"));
   if (record.worker === "") return failed;

@@ -91,6 +91,7 @@ export class Settler {
     if (hasCause || lease.startedAtMs === undefined) item.acquired = Math.max(0, item.acquired - 1);
     // The time until it wakes is no waiting time.
     if (hasCause) item.order = 0;
+    item.isSleepDelay = cause === ReleaseCause.SLEEP || cause === ReleaseCause.LOOK;
     if (cause === ReleaseCause.LOOK || cause === ReleaseCause.UNKNOWN_KIND) {
       this.#store.limiter.returnTokens(laneOf(item).key);
     }
@@ -125,7 +126,8 @@ export class Settler {
     if (item.lease !== undefined) item.lease.end = end;
     this.#store.checkpoints.countProgress(item);
     item.failed += 1;
-    const error = attempt.error ?? { code: undefined, message: attempt.reason };
+    const step = item.lease?.step;
+    const error = attempt.error ?? { code: undefined, message: attempt.reason, step };
     this.#store.recordFailure(item, error, at.nowMs);
     this.#listener.attemptFailed(item, end === "lapsed");
     const { retry } = at.options;
@@ -189,12 +191,13 @@ export class Settler {
   }
 
   /**
-   * The causes and the stack trace stay with the attempt. An outcome goes to the producer, and to
-   * anybody who has the ticket, while a cause may quote a secret such as a signed address.
+   * The causes, the stack trace and the step stay with the attempt. An outcome goes to the
+   * producer, and to anybody who has the ticket, while a cause may quote a secret such as a signed
+   * address.
    */
   #endWithError(
     item: Item,
-    { stack: _stack, ...error }: ApplicationErrorInfo,
+    { stack: _stack, step: _step, ...error }: ApplicationErrorInfo,
     nowMs: number,
   ): void {
     const [message = ""] = error.message.split(causeSeparator, 1);

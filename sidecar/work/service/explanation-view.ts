@@ -44,7 +44,9 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
     }
     case "SLEEPING": {
       const until = dateAfter(reason.remainingMs, nowEpochMs);
-      return { code: reason.code, message: `it sleeps until ${until}`, facts: { until } };
+      // Only the checkpoint says whether the sleep ends then.
+      const message = `it sleeps, and a worker looks at it again at ${until}`;
+      return { code: reason.code, message, facts: { until } };
     }
     case "DEMAND_REMOVED": {
       const until = dateAfter(reason.remainingMs, nowEpochMs);

@@ -35,6 +35,7 @@ export interface ItemRow {
   readonly code: string | undefined;
   readonly message: string | undefined;
   readonly waitsForRetry: boolean;
+  readonly isSleeping: boolean;
   readonly checkpointBytes: number | undefined;
   readonly preview: string | undefined;
 }

@@ -5,7 +5,7 @@
 export const reasonCodes = [
   /** The item waits for its start time, or for the next attempt after a failed one. */
   "DELAYED",
-  /** The item has saved its progress, and sleeps. It may wait for a time, or for a batch. */
+  /** The item sleeps, snoozes or waits for a batch. It may sleep on after `until`. */
   "SLEEPING",
   /** Workers give items of this kind back, because they have no code for it. */
   "KIND_UNKNOWN",

@@ -94,6 +94,7 @@ function validateToDemand(message: ToDemand): string | undefined {
     case "renew":
       return (
         tooMany("leases", kind.value.leases.length, workMessageLimits.leases) ??
+        tooMany("steps", kind.value.steps.length, workMessageLimits.leases) ??
         tooLong("progress", kind.value.progressText, workMessageLimits.sentenceLength)
       );
     case "started":

@@ -25,6 +25,7 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   type ApplicationError,
+  type Heartbeat,
   type OpenWorker,
   type Save,
   type Settle,
@@ -153,14 +154,9 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
         return this.#settle(kind.value);
       case "save":
         return this.#save(kind.value);
-      case "heartbeat": {
-        const lease = this.#deliveries.get(Number(kind.value.delivery))?.lease;
-        const progress = kind.value.progress?.slice(0, apiLimits.progressLength).toWellFormed();
-        const isProgress = progress !== undefined || kind.value.step === undefined;
-        if (lease === undefined || !isProgress) return undefined;
-        void this.#work.settle(lease, { kind: "heartbeat", progress });
+      case "heartbeat":
+        this.#heartbeat(kind.value);
         return undefined;
-      }
       case "drain":
         if (this.#phase === "working") this.#stopPulling("draining");
         return undefined;
@@ -284,6 +280,12 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     });
   }
 
+  #heartbeat({ delivery: id, progress: text, step }: Heartbeat): void {
+    const lease = this.#deliveries.get(Number(id))?.lease;
+    const progress = text?.slice(0, apiLimits.progressLength).toWellFormed();
+    if (lease !== undefined) void this.#work.settle(lease, { kind: "heartbeat", progress, step });
+  }
+
   #save({ delivery: id, checkpoint }: Save): Refusal | undefined {
     const delivery = this.#deliveries.get(Number(id));
     if (delivery === undefined || delivery.isSaving === true) {
@@ -374,6 +376,6 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
 }
 
 function errorOf(error: ApplicationError | undefined, retryable = true): ApplicationErrorInfo {
-  const { code = "", message = "", details = "", stack } = error ?? {};
-  return { code, message, retryable, details, stack };
+  const { code = "", message = "", details = "", stack, step } = error ?? {};
+  return { code, message, retryable, details, stack, step };
 }

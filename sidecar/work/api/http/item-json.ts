@@ -54,8 +54,8 @@ export interface ItemJson {
   readonly batches?: ItemInfo["batches"];
 }
 
-/** Only a failed attempt has a message. A producer never gets a stack trace. */
-interface AttemptJson extends Omit<Attempt, "startedAtMs" | "message" | "stack"> {
+/** Only a failed attempt has a message. A producer never gets a stack trace or a step. */
+interface AttemptJson extends Omit<Attempt, "startedAtMs" | "message" | "stack" | "step"> {
   /** RFC 3339. */
   readonly startedAt: string;
   readonly message?: string;
@@ -144,7 +144,7 @@ function dateOf(atMs: number, { nowMs, nowEpochMs }: ClockReadings): string {
 }
 
 function attemptJson(
-  { startedAtMs, message, stack: _stack, ...attempt }: Attempt,
+  { startedAtMs, message, stack: _stack, step: _step, ...attempt }: Attempt,
   clocks: ClockReadings,
 ): AttemptJson {
   return {

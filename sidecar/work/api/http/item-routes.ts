@@ -290,7 +290,9 @@ function redriveRoute(app: FastifyInstance, context: WorkContext): void {
       summary: "Tries a dead item again, or runs a delayed one now. It keeps its ticket.",
       description:
         "A dead item gets all its attempts again. A delayed one continues with those that it " +
-        "has left, whether it waits for a retry or for its producer's delay.",
+        "has left, whether it waits for a retry or for its producer's delay. An item that " +
+        "sleeps goes to a worker now, but sleeps on if its checkpoint has a sleep or a batch " +
+        "that has not ended.",
       params: ticketParams,
       body: closedObject({ restart: restartSchema }),
       response: {

@@ -214,7 +214,29 @@ describe("progress", () => {
   });
 });
 
+test("an attempt names its running step, also after it has lapsed and the queue has moved", () => {
+  const queue = running({});
+  const attempts = () => queue.rig.queue.details(1, queue.rig.nowMs)?.attempts;
+  queue.worker.send({ case: "renew", value: { leases: [queue.worker.lease()], steps: ["ship"] } });
+  expect(attempts()).toMatchObject([{ end: "running", step: "ship" }]);
+  queue.rig.elapse(60_000);
+  queue.failOver();
+  expect(attempts()).toMatchObject([{ end: "failed", step: "ship" }]);
+});
+
 describe("a sleep", () => {
+  test("needs no checkpoint, outlives a failover, and is over at the next delivery", () => {
+    const queue = running({});
+    const reasons = () => queue.rig.queue.explain(1, queue.rig.nowMs)?.reasons;
+    queue.worker.sleep(1_000);
+    queue.failOver();
+    expect(reasons()).toMatchObject([{ code: "SLEEPING" }]);
+    queue.rig.elapse(1_000);
+    queue.take();
+    queue.worker.fail();
+    expect(reasons()).toMatchObject([{ code: "DELAYED" }]);
+  });
+
   test("frees the slot, and counts neither as an attempt nor as failing work", () => {
     const queue = running({ retry: atOnce, maxRunning: { demand: 1 } });
     const { rig, worker } = queue;

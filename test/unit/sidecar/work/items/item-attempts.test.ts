@@ -137,3 +137,15 @@ test("while memory is short, an item retains no stack trace", () => {
   failWith(demand, "at work");
   expect(attemptsOf(demand, sequence)?.[0]).not.toHaveProperty("stack");
 });
+
+test("a failed step is in the record, and shares the limit and the charge of the message", () => {
+  const [named, unnamed] = ["s".repeat(300), undefined].map((step) => {
+    const demand = new DemandRig();
+    const sequence = demand.add();
+    const provider = demand.provider("worker", 1);
+    provider.send({ case: "fail", value: { lease: provider.lease(), error: { ...error, step } } });
+    return { record: demand.queue.record(sequence, demand.nowMs), bytes: demand.queue.bytes.open };
+  });
+  expect(named?.record?.errors[0]?.step).toHaveLength(256);
+  expect(named?.bytes).toBe(unnamed?.bytes);
+});

@@ -390,3 +390,39 @@ describe("a checkpoint", () => {
     expect(demand.received("save")).toEqual([]);
   });
 });
+
+describe("the running step", () => {
+  function withTwoItems() {
+    const rig = new CapabilityRig({ concurrency: 2 });
+    const demand = rig.join("web-0");
+    rig.handle({ type: "presenceOpened", presence: "p" });
+    const [, lease = ""] = [1, 2].map((sequence) => {
+      const call = rig.pull(1, 1_000, "p");
+      demand.deliver(sequence);
+      return rig.pulled(call)[0]?.lease;
+    });
+    const begin = (step: string) => rig.leaseAction(lease, { kind: "heartbeat", step });
+    return { rig, demand, begin };
+  }
+
+  test("costs one renewal a second, however often it changes, and is no progress", () => {
+    const { rig, demand, begin } = withTwoItems();
+    for (let count = 1; count <= 100; count++) {
+      begin(`step ${count}`);
+      rig.elapse(10);
+    }
+    begin("");
+    rig.elapse(1_000);
+    expect(demand.received("renew")).toMatchObject([
+      { steps: ["", "step 100"], progress: false, progressText: "" },
+      { steps: [], progress: false },
+    ]);
+  });
+
+  test("is named when its program crashes", () => {
+    const { rig, demand, begin } = withTwoItems();
+    begin("ship");
+    rig.handle({ type: "presenceClosed", presence: "p" });
+    expect(demand.received("fail").map((it) => it.error?.step)).toEqual([undefined, "ship"]);
+  });
+});

@@ -211,7 +211,8 @@ const example: History = {
     { action: "cancel", thenMs: 7 },
     { action: "complete", thenMs: 0 },
     { action: "page", thenMs: 0 },
-    { action: "sleep", thenMs: 7 },
+    { action: "sleep", thenMs: 0 },
+    { action: "grant", thenMs: 7 },
     { action: "save", thenMs: 7 },
   ],
 };

@@ -166,10 +166,12 @@ describe("without a token", () => {
     expect(web.node.demands.item(dead).ok).toBe(true);
   });
 
-  test("nothing shows a stack trace, which the token opens, and neither does an outcome", async () => {
+  test("nothing shows a stack trace or a step, and neither does an outcome", async () => {
     const { cluster, web, ops, settle, ready } = await rig();
-    await settle({ kind: "reject", error: { ...error, stack: `top${"-".repeat(9_000)}bottom` } });
-    const [{ stack = "" } = {}] = (await valueOf(fetchItem(ops, ready))).attempts;
+    const secrets = { stack: `top${"-".repeat(9_000)}bottom`, step: "top-secret" };
+    await settle({ kind: "reject", error: { ...error, ...secrets } });
+    const [{ stack = "", step = "" } = {}] = (await valueOf(fetchItem(ops, ready))).attempts;
+    expect(step).toBe(secrets.step);
     expect(stack).toMatch(/^top.{4000,4087}bottom$/s);
     const call = { method: "GET", path: `/v1/items/${ready}/explain`, timeoutMs: 0 } as const;
     const explained = await endpointOf(cluster, web, false).request(call);
