@@ -4,7 +4,7 @@
  * those of JSON, so JSON output keeps its meaning.
  */
 export function printable(text: string): string {
-  return text.replaceAll(/[^\P{Cc}\n\t]/gu, escaped);
+  return text.replaceAll(/[^\P{Cc}\n\t]|\p{Bidi_Control}/gu, escaped);
 }
 
 function escaped(character: string): string {

@@ -98,7 +98,7 @@ function changeCommand(program: Command, { host, onDone }: CommandContext, actio
     )
     .option("--dry-run", "only count the items that match");
   if (action === "redrive") {
-    command.option("--restart", "start dead items from their beginning, without their saved steps");
+    command.option("--restart", "delete the saved steps of dead items, so that all are repeated");
   } else if (action === "cancel") {
     command.option("--with-batches", "with a ticket: also cancel the batches that it has added");
   }
@@ -136,6 +136,9 @@ function flagProblem(action: Action, flags: ChangeFlags, isTicket: boolean): str
 
 const onlyRetries = "Of these, a redrive runs only those that wait for a retry.";
 
+const stepsStayDone =
+  "If a failed step has ended an item, that step runs again, but later steps stay done.";
+
 async function changeMatching(change: Change, demand: string): Promise<Output> {
   const { action, flags } = change;
   const { all, limit, restart, dryRun } = flags;
@@ -152,8 +155,10 @@ async function changeMatching(change: Change, demand: string): Promise<Output> {
     return { body: { matching, problems }, lines, good: problems.length === 0 };
   }
   const { items, skipped, isFull, problems } = await bulk(change, { ...request, action }, done);
+  const keepsSteps = action === "redrive" && !restart && flags.state !== "delayed";
   const lines = [
     `${done} ${itemsText(items)} of ${demand}`,
+    ...(keepsSteps && items > 0 ? [stepsStayDone] : []),
     ...(skipped > 0 ? [`${skipped} skipped, because their unique keys have newer requests.`] : []),
     ...(isFull ? ["The queue is full. Run the command again when it has room."] : []),
     ...problems,
@@ -189,6 +194,7 @@ async function changeTicket({ action, flags, target, host }: Change, ticket: str
       const title = `${done} ${itemsText(body.changed)}, counting the parent`;
       return { body, lines: [title, ...body.problems], good: body.problems.length === 0 };
     }
+    if (action === "redrive" && !flags.restart) return await redriveTicket(source, ticket);
     // The checkpoint ends with the item, so it is read first.
     const batches = action === "cancel" ? await awaitedBatches(source, ticket) : [];
     const request = { action: flags.restart ? "restart" : action, tickets: [ticket] } as const;
@@ -203,6 +209,25 @@ async function changeTicket({ action, flags, target, host }: Change, ticket: str
   } finally {
     await source.close();
   }
+}
+
+/**
+ * The queue cannot read a checkpoint, so it reports success on every sleeper. A sleeper is woken
+ * all the same, because a new release of its worker may no longer have that sleep.
+ */
+async function redriveTicket(source: ConsoleSource, ticket: string): Promise<Output> {
+  const item = await readItem(source, ticket).catch(() => undefined);
+  let body = await changeTickets(source, { action: "redrive", tickets: [ticket] });
+  if (body.changed === 1 && item?.waits !== undefined) {
+    const problem =
+      `A worker looks at it now, but unless its code has changed, ${item.waits}. ` +
+      "A redrive ends neither a saved sleep nor a batch. Wait, or cancel the item.";
+    body = { changed: 0, problems: [problem] };
+  }
+  const good = body.changed === 1;
+  const warning = good ? item?.redriveWarning : undefined;
+  const lines = [`redriven ${body.changed} of 1 item`, ...(warning ? [warning] : body.problems)];
+  return { body: { ...body, warning }, lines, good };
 }
 
 /** The batches whose end the item has not seen. If it cannot be read, its cancel says why. */

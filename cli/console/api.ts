@@ -327,6 +327,7 @@ export interface ItemRow {
   readonly code?: string;
   readonly message?: string;
   readonly waitsForRetry?: boolean;
+  readonly isSleeping?: boolean;
   /** Absent if it has no checkpoint. */
   readonly checkpointBytes?: number;
   /** The start of the request. Only a list has it. */
@@ -345,6 +346,12 @@ export interface ItemDetail extends Coverage {
   readonly withheld?: string;
   /** Absent if it has no checkpoint. Results and the cursor are in `Payloads`. */
   readonly checkpoint?: CheckpointView;
+  /** The step that runs, or whose failure has ended the last attempt without being saved. */
+  readonly unsavedStep?: { readonly name: string; readonly isRunning: boolean };
+  /** The saved sleeps and batches that it waits for, which a redrive does not end. */
+  readonly waits?: string;
+  /** Only if a saved failure has made it dead. */
+  readonly redriveWarning?: string;
 }
 
 export interface CheckpointView {
@@ -356,12 +363,19 @@ export interface CheckpointView {
   readonly problem?: string;
 }
 
-export type StepView = { readonly name: string } & (
-  | { readonly type: "step" }
+export type StepView = { readonly name: string; readonly failure?: StepFailure } & (
+  | { readonly type: "step"; readonly durationMs?: number }
   | { readonly type: "sleep"; readonly untilAtMs: number }
   /** It is awaited until its parent has saved the final counts. */
   | ({ readonly type: "batch"; readonly isAwaited: boolean } & BatchView)
 );
+
+export interface StepFailure {
+  readonly code: string;
+  readonly message: string;
+  /** It has made the item dead, so a redrive forgets it. */
+  readonly hasEndedItem: boolean;
+}
 
 export interface BatchView {
   readonly demand: string;
@@ -386,6 +400,8 @@ export interface Attempt {
   readonly message?: string;
   /** At most one attempt has it. */
   readonly stack?: string;
+  /** The step that has failed, or that was last known to run. */
+  readonly step?: string;
 }
 
 /** Indented JSON or base64, ready to be shown as text. Absent if the queue does not have it. */

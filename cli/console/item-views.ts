@@ -22,7 +22,6 @@ import type {
   ItemRow,
   ItemState,
   Payloads,
-  StepView,
 } from "./api.ts";
 import { noKind, podNamer, queuesByDemand } from "./demand-rows.ts";
 import { sumOf } from "./merge-activity.ts";
@@ -163,8 +162,8 @@ export async function readItem(source: ConsoleSource, ticket: string): Promise<I
 
 /** It leaves out the results and the cursor, which are shown like the request. */
 function viewOf({ sizeBytes, steps, cursor, problem }: ExplainedProgress): CheckpointView {
-  const shown = steps?.map(
-    (step): StepView => (step.type === "step" ? { type: "step", name: step.name } : step),
+  const shown = steps?.map((step) =>
+    step.type === "step" ? { ...step, result: undefined } : step,
   );
   return { sizeBytes, steps: shown, hasCursor: cursor !== undefined, problem };
 }

@@ -8,6 +8,9 @@ import {
   type ExplainedProgress,
   formatProgress,
   readProgress,
+  redriveWarningOf,
+  type UnsavedStep,
+  unsavedStepOf,
 } from "./explain-steps.ts";
 import { seeStatus, InspectError } from "./inspect-error.ts";
 import { sentence } from "./problem.ts";
@@ -42,6 +45,10 @@ interface FoundItem {
   readonly reasons: readonly { readonly code: string; readonly text: string }[];
   readonly item?: ReportedItemDetail;
   readonly checkpoint?: ExplainedProgress | undefined;
+  readonly unsavedStep?: UnsavedStep | undefined;
+  /** The saved sleeps and batches that it waits for, which a redrive does not end. */
+  readonly waits?: string | undefined;
+  readonly redriveWarning?: string | undefined;
   /** Why `item` is absent, as a sentence. */
   readonly withheld?: string;
 }
@@ -102,21 +109,24 @@ export async function explainItem(
   const sizeBytes = details.item?.checkpointBytes;
   const checkpoint =
     owner && sizeBytes ? await readProgress(owner, { ticket, sizeBytes }, endpointsOf) : undefined;
+  const waits = details.item?.isSleeping ? describeWaits(checkpoint, Date.now()) : undefined;
+  const reasons = explained.reasons.map((it) =>
+    it.code === "SLEEPING" ? { ...it, message: waits ?? it.message } : it,
+  );
   const found: FoundItem = {
     state: explained.state,
     pod: owner?.name ?? withNames(node, pods),
-    reasons: explained.reasons.map(({ code, message }) => ({
-      code,
-      text:
-        withNames(message, pods) +
-        (code === "SLEEPING" ? describeWaits(checkpoint, Date.now()) : ""),
-    })),
+    reasons: reasons.map(({ code, message }) => ({ code, text: withNames(message, pods) })),
     ...details,
     checkpoint,
+    unsavedStep: details.item && unsavedStepOf(details.item, checkpoint),
+    waits,
+    redriveWarning: explained.state === "dead" ? redriveWarningOf(checkpoint) : undefined,
   };
   const { pod, item, withheld } = found;
   const body = {
     ...explained,
+    reasons,
     pod,
     attempts: item?.attempts,
     ...inputOf(item),
@@ -158,12 +168,13 @@ function inputOf(item: ReportedItemDetail | undefined): Record<string, string | 
 }
 
 function formatFound(ticket: string, found: FoundItem): string {
-  const { state, pod, reasons, item, checkpoint, withheld } = found;
+  const { state, pod, reasons, item, checkpoint, redriveWarning, withheld } = found;
   const attempts = item?.attempts.flatMap(formatAttempt) ?? [];
   const lines = [
     `${ticket} is ${state}, in the queue of ${pod}`,
     ...reasons.map(({ text }) => `  ${text}`),
     ...(checkpoint === undefined ? [] : formatProgress(checkpoint)),
+    ...(redriveWarning === undefined ? [] : [redriveWarning]),
     ...(attempts.length === 0 ? [] : ["attempts", ...attempts]),
     ...Object.entries(inputOf(item)).flatMap(([name, text]) => (text ? `${name}  ${text}` : [])),
     ...(withheld === undefined ? [] : [withheld]),
@@ -176,10 +187,13 @@ function formatAttempt({
   startAtMs,
   durationMs,
   end,
+  step,
   ...error
 }: ReportedAttempt): string[] {
   const time = `${end === "running" ? "for" : "after"} ${Math.round(durationMs)} ms`;
-  const outcome = [`${end} ${time}`, error.code, error.message].filter(Boolean).join(": ");
+  const isLost = end === "failed" && [undefined, "APPLICATION_GONE"].includes(error.code);
+  const where = step ? `, ${isLost ? "last seen in" : "in"} the step ${JSON.stringify(step)}` : "";
+  const outcome = [`${end} ${time}${where}`, error.code, error.message].filter(Boolean).join(": ");
   const stack = error.stack?.trimEnd().replaceAll("\t", "    ").split(/\r?\n/) ?? [];
   const head = `  ${new Date(startAtMs).toISOString()}  ${worker}  ${outcome}`;
   return [head, ...stack.map((line) => `    ${line}`)];

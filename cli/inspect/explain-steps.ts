@@ -2,9 +2,9 @@
 import { CodedError } from "../../runtime/pure/coded-error.ts";
 import { type ReportedBatch, readBatch } from "./demand-admin.ts";
 import { sentence } from "./problem.ts";
-import { fetchPayloads } from "./queue-reports.ts";
+import { fetchPayloads, type ReportedItemDetail } from "./queue-reports.ts";
 import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
-import { parseCheckpoint, type SavedProgress, type SavedStep } from "./steps.ts";
+import { parseCheckpoint, type SavedFailure, type SavedProgress, type SavedStep } from "./steps.ts";
 
 interface BatchLook {
   /** `adding`: further pages may follow. `unknown`: `problem` says why, as a sentence. */
@@ -23,6 +23,12 @@ export interface ExplainedProgress extends Omit<SavedProgress, "steps"> {
   readonly steps?: readonly ExplainedStep[] | undefined;
   /** Why the checkpoint could not be read, as a sentence. */
   readonly problem?: string;
+}
+
+/** The step of an item's last attempt, which the checkpoint does not have. */
+export interface UnsavedStep {
+  readonly name: string;
+  readonly isRunning: boolean;
 }
 
 /** The sidecars that may have a queue of a Demand. */
@@ -97,16 +103,56 @@ function lookOf(batch: Omit<ReportedBatch, "id" | "pages">): BatchLook {
   return { state, counts: { added, open, done, dead, cancelled, expired } };
 }
 
-/** Continues the sentence "it sleeps until …". It is empty if the checkpoint says nothing. */
-export function describeWaits(progress: ExplainedProgress | undefined, nowMs: number): string {
-  const waits = (progress?.steps ?? []).filter((step) =>
-    step.type === "batch" ? step.isAwaited : step.type === "sleep" && step.untilAtMs > nowMs,
+/**
+ * Says what a sleeping item waits for. The queue knows only the time of its next delivery, which is
+ * at most 7 days ahead.
+ * @returns undefined if the checkpoint has nothing to wait for, as after a snooze.
+ */
+export function describeWaits(
+  progress: ExplainedProgress | undefined,
+  nowMs: number,
+): string | undefined {
+  const waits = (progress?.steps ?? []).flatMap((step) => {
+    const name = JSON.stringify(step.name);
+    if (step.type === "sleep" && step.untilAtMs > nowMs) {
+      return `at the step ${name} until ${new Date(step.untilAtMs).toISOString()}`;
+    }
+    const isAwaited =
+      step.type === "batch" && step.isAwaited && (step.failure?.hasEndedItem ?? true);
+    return isAwaited ? `until the batch ${name} has ended` : [];
+  });
+  return waits.length === 0 ? undefined : `it sleeps ${formatList(waits)}`;
+}
+
+/** @returns sentences about the redrive of a dead item, if a saved failure has ended it. */
+export function redriveWarningOf(progress: ExplainedProgress | undefined): string | undefined {
+  const names = (progress?.steps ?? []).flatMap((step) =>
+    step.type !== "sleep" && step.failure?.hasEndedItem ? JSON.stringify(step.name) : [],
   );
-  const names = waits
-    .slice(0, 3)
-    .map(({ type, name }) => `${type === "batch" ? "for the batch" : "at the step"} "${name}"`);
-  if (waits.length > names.length) names.push(`${waits.length - names.length} more`);
-  return waits.length === 0 ? "" : `, ${names.join(" and ")}`;
+  if (names.length === 0) return undefined;
+  return (
+    `A redrive runs ${formatList(names)} again, but later steps stay done, ` +
+    "even those that have undone earlier work. Only a restart repeats all steps."
+  );
+}
+
+function formatList(parts: readonly string[]): string {
+  const shown = parts.slice(0, 3);
+  if (parts.length > shown.length) shown.push(`${parts.length - shown.length} more`);
+  return shown.join(" and ");
+}
+
+/** The queue hears of a step up to a second late, so the checkpoint may already have its end. */
+export function unsavedStepOf(
+  { attempts, state, waitsForRetry }: ReportedItemDetail,
+  progress: ExplainedProgress | undefined,
+): UnsavedStep | undefined {
+  const { step: name, end } = attempts.at(-1) ?? {};
+  const isRunning = end === "running";
+  if (name === undefined || !(isRunning || waitsForRetry || state === "dead")) return undefined;
+  const saved = progress?.steps?.find((it) => it.name === name);
+  const isForgotten = state !== "dead" && saved?.type === "step" && saved.failure?.hasEndedItem;
+  return saved === undefined || isForgotten ? { name, isRunning } : undefined;
 }
 
 export function formatProgress(progress: ExplainedProgress): string[] {
@@ -128,17 +174,29 @@ const batchWords = {
 
 function formatStep(step: ExplainedStep): string[] {
   const head = `  ${step.name}  `;
-  if (step.type === "step") return [`${head}done${step.result ? `: ${clip(step.result)}` : ""}`];
+  if (step.type === "step") {
+    const { durationMs, failure, result } = step;
+    const after = durationMs === undefined ? "" : ` after ${durationMs} ms`;
+    if (failure !== undefined) return [`${head}failed${after}: ${formatFailure(failure)}`];
+    return [`${head}done${after}${result ? `: ${clip(result)}` : ""}`];
+  }
   if (step.type === "sleep")
     return [`${head}sleep until ${new Date(step.untilAtMs).toISOString()}`];
-  const { demand, id, state, counts, problem } = step;
-  const title = `${head}batch in ${demand}, ${batchWords[state]}: ${id}`;
+  const { demand, id, state, counts, problem, failure } = step;
+  const title =
+    failure === undefined
+      ? `${head}batch in ${demand}, ${batchWords[state]}: ${id}`
+      : `${head}batch in ${demand}, failed: ${id}: ${formatFailure(failure)}`;
   if (counts === undefined) return [title, ...(problem ? [`    ${problem}`] : [])];
   const { added, ...parts } = counts;
   const filled = added === 0 ? 0 : Math.floor((barWidth * (added - parts.open)) / added);
   const bar = "#".repeat(Math.max(0, filled)).padEnd(barWidth, ".");
   const numbers = Object.entries(parts).flatMap(([name, it]) => (it ? `${it} ${name}` : []));
   return [title, `    [${bar}] ${[`${added} added`, ...numbers].join(", ")}`];
+}
+
+function formatFailure({ code, message }: SavedFailure): string {
+  return [code, message].filter(Boolean).join(": ");
 }
 
 function clip(text: string): string {

@@ -95,6 +95,7 @@ const item = z.object({
   code: z.string().optional(),
   message: z.string().optional(),
   waitsForRetry: z.boolean().optional(),
+  isSleeping: z.boolean().optional(),
   /** Absent if it has no checkpoint. */
   checkpointBytes: z.number().optional(),
   /** The start of the request as JSON: 120 characters in a list, and otherwise the first KiB. */
@@ -123,6 +124,8 @@ const attempt = z.object({
   message: z.string().optional(),
   /** Only the last attempt whose worker has sent a stack trace has it. */
   stack: z.string().optional(),
+  /** The step that has failed, or that was last known to run. */
+  step: z.string().optional(),
 });
 
 /** The last 10 attempts of all runs, the oldest first. */

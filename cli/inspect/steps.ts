@@ -7,7 +7,12 @@ import { formatExactJson, parseExactJson } from "../../sidecar/contract/exact-js
 
 /** A `result` is compact JSON. It is as secret as a payload, and so is a cursor. */
 export type SavedStep = { readonly name: string } & (
-  | { readonly type: "step"; readonly result?: string | undefined }
+  | {
+      readonly type: "step";
+      readonly result?: string | undefined;
+      readonly durationMs?: number | undefined;
+      readonly failure?: SavedFailure | undefined;
+    }
   | { readonly type: "sleep"; readonly untilAtMs: number }
   | {
       readonly type: "batch";
@@ -17,8 +22,16 @@ export type SavedStep = { readonly name: string } & (
       readonly pages: number;
       /** The final counts, once the parent has seen the batch end. */
       readonly result?: z.output<typeof finalCounts> | undefined;
+      readonly failure?: SavedFailure | undefined;
     }
 );
+
+export interface SavedFailure {
+  readonly code: string;
+  readonly message: string;
+  /** It has made the item dead, so a redrive forgets it. Any other failure stays for good. */
+  readonly hasEndedItem: boolean;
+}
 
 export interface SavedProgress {
   readonly sizeBytes: number;
@@ -31,9 +44,15 @@ export interface SavedProgress {
 /** A `Date` cannot hold a later time. */
 const maxEpochMs = 8.64e15;
 
-const name = z.string().regex(/^[ -~]{1,64}$/);
+const name = z.string().min(1).max(256);
 const count = z.int().min(0);
 const absent = z.never().optional();
+const durationMs = z.number().optional();
+
+const failure = z
+  .object({ code: z.string(), message: z.string(), endedRun: count.optional() })
+  .transform(({ endedRun, ...it }) => ({ ...it, hasEndedItem: endedRun !== undefined }))
+  .optional();
 
 const finalCounts = z.object({
   added: count,
@@ -52,16 +71,21 @@ const batch = z.object({
 
 const entry = z.union([
   z
-    .object({ name, batch, result: finalCounts.optional() })
-    .transform(
-      (it): SavedStep => ({ type: "batch", name: it.name, ...it.batch, result: it.result }),
-    ),
+    .object({ name, batch, failure, result: finalCounts.optional() })
+    .transform(({ batch: fields, ...it }): SavedStep => ({ type: "batch", ...it, ...fields })),
   z
     .object({ name, untilEpochMs: z.number().min(0).max(maxEpochMs), batch: absent })
     .transform((it): SavedStep => ({ type: "sleep", name: it.name, untilAtMs: it.untilEpochMs })),
   z
-    .object({ name, result: z.unknown().optional(), untilEpochMs: absent, batch: absent })
-    .transform((it): SavedStep => ({ type: "step", name: it.name, result: textOf(it.result) })),
+    .object({
+      name,
+      durationMs,
+      failure,
+      result: z.unknown().optional(),
+      untilEpochMs: absent,
+      batch: absent,
+    })
+    .transform((it): SavedStep => ({ type: "step", ...it, result: textOf(it.result) })),
 ]);
 
 const checkpoint = z.object({ cursor: z.unknown().optional(), steps: z.array(entry) });

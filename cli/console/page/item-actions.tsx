@@ -4,6 +4,7 @@ import type {
   BulkFilter,
   FailureGroup,
   ItemAction,
+  ItemDetail,
   ItemRow,
   ItemState,
 } from "../api.ts";
@@ -15,14 +16,16 @@ import { countOf, formatNumber } from "./format.ts";
 const wording = {
   redrive: {
     question: (items: string) => `Try ${items} again?`,
-    consequence: "Each keeps its ticket and its saved steps, and gets all its attempts again.",
+    consequence:
+      "Each keeps its ticket and its saved steps, and gets all its attempts again. If a failed " +
+      "step has ended one, that step runs again, but later steps stay done.",
     past: "Queued again:",
   },
   restart: {
-    question: (items: string) => `Start ${items} again?`,
+    question: (items: string) => `Repeat all steps of ${items}?`,
     consequence:
-      "Saved steps are deleted, so they run again, and batches are added again. Batches that " +
-      "were already added go on. This cannot be undone.",
+      "Even the steps that are done run again, with new keys, so other systems cannot recognize " +
+      "the repeat. Batches are added again, and the old ones go on. This cannot be undone.",
     past: "Started again:",
   },
   run: {
@@ -79,11 +82,13 @@ export function ItemButtons(
   props: OnEnd & {
     readonly items: readonly Pick<
       ItemRow,
-      "ticket" | "state" | "waitsForRetry" | "checkpointBytes"
+      "ticket" | "state" | "waitsForRetry" | "isSleeping" | "checkpointBytes"
     >[];
+    /** Only the page of one item has read its checkpoint. */
+    readonly detail?: Pick<ItemDetail, "waits" | "redriveWarning">;
   },
 ) {
-  const { items, onEnd } = props;
+  const { items, detail, onEnd } = props;
   const coveredBy = (action: ItemAction) =>
     items.filter((it) => statesOf[action].includes(it.state));
   const button = (kind: keyof typeof wording, chosen: typeof items) => {
@@ -92,11 +97,15 @@ export function ItemButtons(
     const action: ItemAction = kind === "run" ? "redrive" : kind;
     const run = () => change("change-items", { action, tickets });
     const texts = describe(kind, tickets.length);
-    return <ActionButton action={{ ...texts, run, onEnd }}>{texts.verb}</ActionButton>;
+    const consequence = (kind === "redrive" && detail?.redriveWarning) || texts.consequence;
+    return <ActionButton action={{ ...texts, consequence, run, onEnd }}>{texts.verb}</ActionButton>;
   };
-  // A producer's delay is cut only for one item at a time. A sleeper would only sleep again.
+  const maySleepOn = detail
+    ? detail.waits !== undefined
+    : items.some((it) => it.isSleeping && it.checkpointBytes !== undefined);
+  // A producer's delay or a snooze is cut only for one item at a time.
   const delayed = items.filter(
-    (it) => it.state === "delayed" && (it.waitsForRetry || (items.length === 1 && !isSleeping(it))),
+    (it) => it.state === "delayed" && (it.waitsForRetry || (items.length === 1 && !maySleepOn)),
   );
   return (
     <>
@@ -110,11 +119,6 @@ export function ItemButtons(
       {button("cancel", coveredBy("cancel"))}
     </>
   );
-}
-
-/** Whether a worker has saved the item's progress, and given it back until a later time. */
-export function isSleeping(item: Pick<ItemRow, "state" | "waitsForRetry" | "checkpointBytes">) {
-  return item.state === "delayed" && !item.waitsForRetry && item.checkpointBytes !== undefined;
 }
 
 /** The button beside a group of failures. It redrives dead items, or runs the retries now. */
@@ -147,7 +151,7 @@ export function RetryGroup(
 
 const matchingLabels: Readonly<Record<ItemAction, string>> = {
   redrive: "Try all dead again",
-  restart: "Start all dead again",
+  restart: "Repeat all steps of all dead",
   discard: "Discard all dead",
   cancel: "Cancel all open",
 };

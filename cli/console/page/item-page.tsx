@@ -48,7 +48,7 @@ export function ItemPage({ ticket }: { readonly ticket: string }) {
 
 type DetailProps = ItemDetail & { readonly item: Item; readonly onChange: () => void };
 
-function Buttons({ item, reasons, checkpoint, onChange }: DetailProps) {
+function Buttons({ item, reasons, checkpoint, onChange, ...detail }: DetailProps) {
   const { ticket, demand, state, fairnessKey = "" } = item;
   const batches = checkpoint?.steps?.filter((it) => it.type === "batch").filter(mayBeOpen) ?? [];
   return (
@@ -56,7 +56,7 @@ function Buttons({ item, reasons, checkpoint, onChange }: DetailProps) {
       {reasons.some(({ code }) => code === "KEY_HELD") && (
         <LiftHolds demand={demand} fairnessKey={fairnessKey} onEnd={onChange} />
       )}
-      <ItemButtons items={[item]} onEnd={onChange} />
+      <ItemButtons items={[item]} detail={detail} onEnd={onChange} />
       {batches.length > 0 && statesOf.cancel.includes(state) && (
         <CancelParent ticket={ticket} batches={batches} onEnd={onChange} />
       )}
@@ -87,7 +87,7 @@ function ItemFacts({ item, nowMs }: { readonly item: Item; readonly nowMs: numbe
   return <Facts of={facts.filter(([, value]) => value !== undefined)} />;
 }
 
-function Details({ item, checkpoint, readAtMs: nowMs, onChange }: DetailProps) {
+function Details({ item, checkpoint, unsavedStep, readAtMs: nowMs, onChange }: DetailProps) {
   const [arePayloadsShown, setPayloadsShown] = useState(false);
   const toggle = (
     <button type="button" onClick={() => setPayloadsShown(!arePayloadsShown)}>
@@ -97,7 +97,9 @@ function Details({ item, checkpoint, readAtMs: nowMs, onChange }: DetailProps) {
   return (
     <>
       <ItemFacts item={item} nowMs={nowMs} />
-      {checkpoint !== undefined && <Steps of={checkpoint} nowMs={nowMs} onChange={onChange} />}
+      {(checkpoint ?? unsavedStep) !== undefined && (
+        <Steps of={checkpoint} unsaved={unsavedStep} nowMs={nowMs} onChange={onChange} />
+      )}
       <Section title="Attempts" aside={<p class="footnote">{attemptsNote}</p>}>
         <Timeline {...item} />
       </Section>
@@ -119,7 +121,8 @@ const endWords = { running: "Running for", done: "Done after", failed: "Failed a
 
 function Timeline({ attempts, createdAtMs, demand }: Item) {
   const entry = (attempt: Attempt, index: number) => {
-    const { worker, startAtMs, durationMs, end, code, message, stack } = attempt;
+    const { worker, startAtMs, durationMs, end, code, message, stack, step } = attempt;
+    const isLost = end === "failed" && [undefined, "APPLICATION_GONE"].includes(code);
     const before = attempts[index - 1];
     const sinceMs = before === undefined ? createdAtMs : before.startAtMs + before.durationMs;
     return (
@@ -131,6 +134,11 @@ function Timeline({ attempts, createdAtMs, demand }: Item) {
           </strong>{" "}
           at <Link href={paths.items({ demand, worker })}>{worker}</Link>
           <span class="muted"> · began {formatDuration(startAtMs - sinceMs)} later</span>
+          {step !== undefined && (
+            <p>
+              <span class="muted">{isLost ? "Last seen in" : "In"} the step</span> <bdi>{step}</bdi>
+            </p>
+          )}
           {(code !== undefined || message !== undefined) && (
             <p class="error">
               {code !== undefined && <Link href={paths.items({ demand, code })}>{code}</Link>}{" "}

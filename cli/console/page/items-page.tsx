@@ -3,7 +3,7 @@ import type { ItemAction, ItemFilter, ItemList, ItemRow, ItemState } from "../ap
 import { Link, navigate, parseBatchId, paths, takeFields } from "./address.tsx";
 import { useRead } from "./client.ts";
 import { countOf } from "./format.ts";
-import { ChangeMatching, isSleeping, ItemButtons, statesOf } from "./item-actions.tsx";
+import { ChangeMatching, ItemButtons, statesOf } from "./item-actions.tsx";
 import { Empty, Field, Page } from "./layout.tsx";
 import { Batch } from "./steps.tsx";
 import { type Column, Table } from "./table.tsx";
@@ -312,7 +312,7 @@ function itemColumns(nowMs: number): readonly Column<ItemRow>[] {
         </Link>
       ),
     },
-    { title: "State", cell: (it) => <State state={it.state} isSleeping={isSleeping(it)} /> },
+    { title: "State", cell: (it) => <State state={it.state} isSleeping={it.isSleeping} /> },
     { title: "Demand", cell: ({ demand }) => demand },
     { title: "Kind", cell: ({ kind }) => kind ?? <None /> },
     {

@@ -1,8 +1,8 @@
 /** The steps of an item, and a batch as a bar with its counts. */
 import type { ComponentChildren } from "preact";
-import type { BatchView, CheckpointView, StepView } from "../api.ts";
+import type { BatchView, CheckpointView, ItemDetail, StepView } from "../api.ts";
 import { Link, paths } from "./address.tsx";
-import { countOf, formatNumber, withLocalTimes } from "./format.ts";
+import { countOf, formatDuration, formatNumber, withLocalTimes } from "./format.ts";
 import { ChangeMatching } from "./item-actions.tsx";
 import { Empty, Section } from "./layout.tsx";
 
@@ -42,7 +42,7 @@ export function Batch(props: {
     <div class="batch">
       <div class="toolbar">
         <p>
-          <strong>{props.name}</strong> <span class="muted">· a batch of</span>{" "}
+          <strong dir="auto">{props.name}</strong> <span class="muted">· a batch of</span>{" "}
           <Link href={paths.items({ demand, batch })}>
             {counts === undefined ? "items" : countOf(counts.added, "item")} in {demand}
           </Link>
@@ -73,12 +73,17 @@ export function Batch(props: {
   );
 }
 
+const noCheckpoint: CheckpointView = { sizeBytes: 0, steps: [], hasCursor: false };
+
 export function Steps(props: {
-  readonly of: CheckpointView;
+  /** An item has no checkpoint until its first step has ended. */
+  readonly of: CheckpointView | undefined;
+  readonly unsaved: ItemDetail["unsavedStep"];
   readonly nowMs: number;
   readonly onChange: () => void;
 }) {
-  const { steps, sizeBytes, hasCursor, problem } = props.of;
+  const { of: checkpoint = noCheckpoint, unsaved } = props;
+  const { steps, sizeBytes, hasCursor, problem } = checkpoint;
   const size = `a checkpoint of ${countOf(sizeBytes, "byte")}`;
   if (steps === undefined) {
     return (
@@ -90,14 +95,24 @@ export function Steps(props: {
       </Section>
     );
   }
-  const note = `They are saved in ${size}.`;
+  const note = sizeBytes === 0 ? "None is saved yet." : `They are saved in ${size}.`;
   return (
     <Section title="Steps" aside={<p class="footnote">{note}</p>}>
       <ol class="card timeline">
         {steps.map((step) => (
           <Step key={step.name} step={step} nowMs={props.nowMs} onChange={props.onChange} />
         ))}
-        {(hasCursor || steps.length === 0) && (
+        {unsaved !== undefined && (
+          <li class={unsaved.isRunning ? "running" : "failed"}>
+            <div>
+              <Title
+                name={unsaved.name}
+                text={unsaved.isRunning ? "running" : "failed in the last attempt"}
+              />
+            </div>
+          </li>
+        )}
+        {(hasCursor || (steps.length === 0 && unsaved === undefined)) && (
           <li>
             <div class="muted">
               {hasCursor ? "It has saved a cursor." : "It has saved no step."}
@@ -109,23 +124,41 @@ export function Steps(props: {
   );
 }
 
+/** `dir` isolates a name, so that one in a right-to-left script does not reorder its line. */
+function Title({ name, text }: { readonly name: string; readonly text: string }) {
+  return (
+    <>
+      <strong dir="auto">{name}</strong> <span class="muted">· {text}</span>
+    </>
+  );
+}
+
 function Step(props: {
   readonly step: StepView;
   readonly nowMs: number;
   readonly onChange: () => void;
 }) {
   const { step, nowMs, onChange } = props;
-  const title = (text: string) => (
-    <>
-      <strong>{step.name}</strong> <span class="muted">· {text}</span>
-    </>
-  );
+  const { name, failure } = step;
+  const title = (text: string) => <Title name={name} text={text} />;
   const entry = (isOpen: boolean, content: ComponentChildren) => (
-    <li class={isOpen ? "running" : "done"}>
-      <div>{content}</div>
+    <li class={failure ? "failed" : isOpen ? "running" : "done"}>
+      <div>
+        {content}
+        {failure !== undefined && (
+          <p class="error">
+            {failure.code} {failure.message}
+          </p>
+        )}
+      </div>
     </li>
   );
-  if (step.type === "step") return entry(false, title("done"));
+  if (step.type === "step") {
+    const after = step.durationMs === undefined ? "" : ` after ${formatDuration(step.durationMs)}`;
+    if (failure === undefined) return entry(false, title(`done${after}`));
+    const sequel = failure.hasEndedItem ? "which made the item dead" : "and the item went on";
+    return entry(false, title(`failed${after}, ${sequel}`));
+  }
   if (step.type === "sleep") {
     const isOpen = step.untilAtMs > nowMs;
     const until = withLocalTimes(new Date(step.untilAtMs).toISOString(), nowMs);

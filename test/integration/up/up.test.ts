@@ -137,7 +137,7 @@ describe("spillway up", () => {
     const args = ["redrive", up.folder, "thumbnails", "--code", "BAD", "--limit", "1000"];
     const redriven = spillway(args, up.runtimeFolder);
     expect(redriven).toMatchObject({ code: 0, stderr: "" });
-    expect(redriven.stdout).toMatch(/^redriven \d+ items of thumbnails\n$/);
+    expect(redriven.stdout).toMatch(/^redriven \d+ items of thumbnails\n/);
   });
 
   test("refuses to start twice for one folder", async () => {

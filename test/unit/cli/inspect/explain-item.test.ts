@@ -155,3 +155,56 @@ describe("explain", () => {
     await expect(explainItem(of, "t-1")).rejects.toMatchObject({ code: "NOTHING_ANSWERS" });
   });
 });
+
+describe("an item with steps", () => {
+  const attempt = { worker: "a", startAtMs: 0, durationMs: 1 };
+  const failure = { name: "Error", code: "REFUSED", message: "no money" };
+
+  /** One body serves as the explanation, the item and its payloads. */
+  function explain(steps: readonly object[], fields: object) {
+    const checkpoint = Buffer.from(JSON.stringify({ steps })).toString("base64");
+    const body = { ...item, reasons: [], checkpoint, checkpointBytes: 1, ...fields };
+    const response = { ok: true, status: 200, body } as const;
+    return explainItem([{ name: "a", nodeId: "uid-a", request: async () => response }], "t-1");
+  }
+
+  test("shows durations, failures and the running step, each on one line", async () => {
+    const steps = [
+      { name: `Müller\n${"x".repeat(248)}`, durationMs: 12 },
+      { name: "charge", durationMs: 34, failure },
+    ];
+    const attempts = [{ ...attempt, end: "running", step: "ship" }];
+    const { text } = await explain(steps, { state: "leased", attempts });
+    expect(text).toMatch(/Müller.*done.*12 ms\n.*charge.*failed.*34 ms.*REFUSED.*no money/);
+    expect(text).toMatch(/running.*"ship"/);
+  });
+
+  test.for([
+    [{ name: "other" }, true],
+    [{ name: "ship" }, undefined],
+    [{ name: "ship", failure: { ...failure, endedRun: 1 } }, true],
+  ] as const)("has a running step only until that is saved (%#)", async ([saved, isRunning]) => {
+    const attempts = [{ ...attempt, end: "running", step: "ship" }];
+    const { found } = await explain([saved], { state: "leased", attempts });
+    expect(found?.unsavedStep?.isRunning).toBe(isRunning);
+  });
+
+  test.for([
+    ["the end of a long sleep", "2200-01-15", "2200-01-15"],
+    ["the queue's time for a snooze", "2000-01-01", "2200-01-08"],
+  ] as const)("has one coming date: %s", async ([, saved, shown]) => {
+    const sleeping = [{ code: "SLEEPING", message: "at 2200-01-08", facts: {} }];
+    const fields = { state: "delayed", isSleeping: true, reasons: sleeping };
+    const { text } = await explain([{ name: "wait", untilEpochMs: Date.parse(saved) }], fields);
+    expect(new Set(text.match(/2200-01-\d+/g))).toEqual(new Set([shown]));
+  });
+
+  test("warns of a redrive only for the failure that has ended it", async () => {
+    const steps = [
+      { name: "handled", failure },
+      { name: "charge", failure: { ...failure, endedRun: 1 } },
+    ];
+    const { found } = await explain(steps, { state: "dead" });
+    expect(found?.redriveWarning?.match(/"\w+"/g)).toEqual(['"charge"']);
+  });
+});

@@ -42,12 +42,13 @@ test("a batch without open items has not ended until it is sealed", async () => 
 
 test("an item waits only for batches without a result, and for sleeps that have not ended", async () => {
   const ended = { ...entry, name: "ended", result: record };
+  const failed = { ...entry, name: "failed", failure: { code: "BAD", message: "" } };
   const sleeps = [
     { name: "past", untilEpochMs: 1 },
     { name: "coming", untilEpochMs: 3 },
   ];
-  const progress = await read({ steps: [ended, entry, ...sleeps] }, withBody(record));
-  expect(describeWaits(progress, 2).match(/"\w+"/g)).toEqual(['"send"', '"coming"']);
+  const progress = await read({ steps: [ended, failed, entry, ...sleeps] }, withBody(record));
+  expect(describeWaits(progress, 2)?.match(/"\w+"/g)).toEqual(['"send"', '"coming"']);
 });
 
 test("a checkpoint of another form is shown by its size only", async () => {

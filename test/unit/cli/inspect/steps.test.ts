@@ -35,7 +35,7 @@ test.for([
   "row 17",
   "null",
   '{"offset":17}',
-  '{"steps":[{"name":"a\\nb"}]}',
+  '{"steps":[{"name":""}]}',
   '{"steps":[{"name":"a","untilEpochMs":1e300}]}',
   '{"steps":[{"name":"a","batch":{"demand":"../x","id":"1.abc.0.a","pages":0}}]}',
   `{"steps":[],"cursor":${"[".repeat(30_000)}${"]".repeat(30_000)}}`,
