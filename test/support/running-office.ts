@@ -1,10 +1,10 @@
 /** The folder `office` under `spillway up --console`. */
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import { expect } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import { ConsoleClient } from "./console-client.ts";
 import { eventually } from "./eventually.ts";
-import type { Newsletter } from "./office/office.ts";
+import type { Newsletter, Order } from "./office/office.ts";
 import { reservePort } from "./ports.ts";
 import { repository, startFolder } from "./running-folder.ts";
 import { socketCall } from "./socket-client.ts";
@@ -21,15 +21,33 @@ export async function startOffice() {
   const client = await eventually(() => new ConsoleClient(running.output()));
   const socketPath = running.status().programs[0]?.sidecar.socketPath ?? "";
 
-  /** Resolves when all its mails but the reminders have ended, and it sleeps or is dead. */
-  async function send(newsletter: Newsletter) {
+  async function add(demand: string, request: object): Promise<string> {
     const { text } = await socketCall(socketPath, {
       method: "POST",
-      path: "/v1/demands/newsletters/items",
+      path: `/v1/demands/${demand}/items`,
       headers: { "content-type": "application/json" },
-      body: JSON.stringify(newsletter),
+      body: JSON.stringify(request),
     });
-    const ticket: string = JSON.parse(text).ticket;
+    return JSON.parse(text).ticket;
+  }
+
+  /** Resolves to its ticket when it has got that far. It is cancelled after the test. */
+  async function place(order: Order): Promise<string> {
+    const ticket = await add("orders", { order });
+    onTestFinished(async () => {
+      await client.change("change-items", { action: "cancel", tickets: [ticket] });
+    });
+    await eventually(async () => {
+      const { state, unsavedStep } = await client.read("item", { ticket });
+      if (order === "runs") return unsavedStep?.name === "print the invoice";
+      return state === (order === "dies" ? "dead" : "delayed");
+    });
+    return ticket;
+  }
+
+  /** Resolves when all its mails but the reminders have ended, and it sleeps or is dead. */
+  async function send(newsletter: Newsletter) {
+    const ticket = await add("newsletters", newsletter);
     const open = newsletter.mails.reminder ?? 0;
     const added = Object.values(newsletter.mails).reduce((sum, count) => sum + count, 0);
     const detail = await eventually(async () => {
@@ -42,5 +60,5 @@ export async function startOffice() {
     return { ticket, batch: `1.${ticket}.0.send`, detail };
   }
 
-  return { ...running, client, send };
+  return { ...running, client, send, place };
 }

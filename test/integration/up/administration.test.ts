@@ -39,3 +39,22 @@ test("status shows the pause of a command, which cannot lift that of a manifest"
   expect(json("resume", "mails").hasChanged).toBe(true);
   expect(runCli(["resume", office.folder, "archive"]).stderr).toContain("spec.paused");
 });
+
+test("a redrive ends a snooze, and reports no success on an item that sleeps on", async () => {
+  expect(json("redrive", await office.place("snoozes"))).toEqual({ changed: 1, problems: [] });
+  expect(runCli(["redrive", office.folder, await office.place("sleeps")])).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/0 of 1 .*"wait for the payment"/s),
+  });
+});
+
+test("a redrive names the step whose saved failure has ended the item", async () => {
+  const { changed, warning } = json("redrive", await office.place("dies"));
+  expect([changed, warning]).toEqual([1, expect.stringContaining('"charge the card"')]);
+});
+
+test("explain names the running step, and escapes the control characters of a name", async () => {
+  const text = run("explain", await office.place("runs"));
+  expect(text).toMatch(/running .*"print the invoice"/);
+  expect(text).toContain(String.raw`Müller</b>\u001b`);
+});

@@ -44,6 +44,30 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("j
     await expectText(page.getByRole("status"), "5 items");
   });
 
+  test("an item shows its saved, failed, sleeping and running steps", async () => {
+    const page = await open(`/items/${await office.place("runs")}`);
+    const steps = page.locator(".timeline").first();
+    await expectText(steps.locator(".done").first(), /<b>Müller<\/b>.*\d m?s$/);
+    await expectText(steps.locator(".failed"), /charge the card[^]*CARD_REFUSED/);
+    await expectText(steps, /wait for the payment.*in 1[34] d[^]*print the invoice.*running/);
+  });
+
+  test("a long sleep has one date, and only a snooze can be cut", async () => {
+    const page = await open(`/items/${await office.place("sleeps")}`);
+    await expectText(page.locator(".explanation"), /in 1[34] d/);
+    expect(await page.locator("main").innerText()).not.toMatch(/in [67] d/);
+    expect(await button(page, "Run 1 item now").count()).toBe(0);
+    await button(await open(`/items/${await office.place("snoozes")}`), "Run 1 item now").waitFor();
+  });
+
+  test("a dead item names its failed step, in its attempt and before a redrive", async () => {
+    const page = await open(`/items/${await office.place("dies")}`);
+    await expectText(page.locator(".timeline bdi"), "charge the card");
+    await button(page, "Repeat all steps of 1 item").waitFor();
+    await button(page, "Try 1 item again").click();
+    await expectText(page.getByRole("dialog"), "charge the card");
+  });
+
   test("a long change shows its progress, and claims no end that it has not seen", async () => {
     const { batch } = await office.send({ mails: { reminder: 2 } });
     const page = await open(`/items?demand=mails&batch=${batch}`);
@@ -73,7 +97,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("j
   test("axe-core finds no violations in light and dark mode, at 360 and 1280 px", async () => {
     const { ticket, batch } = await office.send({ mails: { digest: 5, bounce: 1, reminder: 4 } });
     const paths = [`/items/${ticket}`, `/items?demand=mails&batch=${batch}`, "/demands/mails"];
-    for (const path of [...paths, "/demands/archive"]) {
+    for (const path of [...paths, "/demands/archive", `/items/${await office.place("runs")}`]) {
       const page = await open(path);
       await page.locator(".age").waitFor();
       await page.evaluate(axe.source);

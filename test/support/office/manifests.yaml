@@ -37,3 +37,18 @@ spec:
   selector: { matchLabels: { app: office } }
   desiredProviders: 1
   paused: true
+---
+apiVersion: spillway.dev/v1alpha1
+kind: Demand
+metadata: { name: orders }
+spec:
+  contract: { json: order }
+  selector: { matchLabels: { app: office } }
+  desiredProviders: 1
+---
+apiVersion: spillway.dev/v1alpha1
+kind: Capability
+metadata: { name: orders }
+spec:
+  contract: { json: order }
+  selector: { matchLabels: { app: office } }

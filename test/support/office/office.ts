@@ -1,4 +1,5 @@
-/** A parent that sends a newsletter as a batch, and the worker of its children. */
+/** A parent that sends a newsletter as a batch, the worker of its children, and orders. */
+import { once } from "node:events";
 import { createServer } from "node:http";
 import { Capability, CML, Demand, RejectError } from "spillway";
 
@@ -8,6 +9,9 @@ export interface Newsletter {
   /** It is rejected when its batch has ended. Otherwise it sleeps for a day. */
   readonly fails?: boolean;
 }
+
+/** What an order does after a saved and a failed step. */
+export type Order = "runs" | "sleeps" | "snoozes" | "dies";
 
 CML.Config.useSidecar(process.env["SPILLWAY_SOCKET"] ?? "");
 
@@ -39,9 +43,29 @@ const child = new Capability<{ kind: string }, object>(
   },
 );
 
+const orders = new Capability<{ order: Order }, void>(
+  { name: "orders", json: "order" },
+  async ({ order }, job) => {
+    await job.step(`upload <b>Müller</b>\u001b${"0123456789abcdef".repeat(14)}.pdf`, () => 1);
+    try {
+      await job.step("charge the card", () => {
+        throw new RejectError("CARD_REFUSED", "The card has expired");
+      });
+    } catch (error) {
+      await job.step("notify the customer", () => 1);
+      if (order === "dies") throw error;
+    }
+    if (order === "snoozes") await job.snooze(3_600_000);
+    await Promise.all([
+      job.sleep("wait for the payment", 14 * 86_400_000),
+      order === "runs" && job.step("print the invoice", () => once(job.signal, "abort")),
+    ]);
+  },
+);
+
 const server = createServer((_, response) => response.end());
 server.listen(Number(process.env["PORT"]), "127.0.0.1");
 process.once("SIGTERM", () => {
   server.close();
-  void Promise.all([parent.close(), child.close()]).then(() => mails.close());
+  void Promise.all([parent.close(), child.close(), orders.close()]).then(() => mails.close());
 });
