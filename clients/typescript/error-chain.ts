@@ -90,9 +90,10 @@ function readError(value: unknown): ChainedError {
   return { name: text("name"), code: text("code"), message, stack: text("stack") };
 }
 
-function fieldOf(value: unknown, name: string | number): unknown {
+/** It never throws. */
+export function fieldOf(value: unknown, name: string | number): unknown {
   try {
-    return typeof value === "object" && value !== null ? Reflect.get(value, name) : undefined;
+    return Object(value) === value ? Reflect.get(Object(value), name) : undefined;
   } catch {
     return undefined;
   }

@@ -6,7 +6,8 @@ import { runTool } from "./run-tool.ts";
 import { readFiles, top } from "./tree.ts";
 import { writeTree } from "./write-tree.ts";
 
-const imported = `AddManyError Capability Demand ItemError RejectError RetryableError SdkError
+const imported =
+  `AddManyError Capability Demand ItemError RejectError StepError RetryableError SdkError
   SessionCacheManager WorkerError`.split(/\s+/);
 
 /** An example may use these names without declaring them. */

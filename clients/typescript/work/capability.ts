@@ -262,7 +262,7 @@ export class Capability<Req = unknown, Res = unknown> {
   #failed(attempt: Attempt, failure: Omit<Failure, "type">): Settlement {
     const { step, finalBy } = failure;
     const thrown = isInspectable(failure.error) ? failure.error : new Error("(no text)");
-    const savedName = thrown instanceof StepError && finalBy !== undefined ? thrown.name : "";
+    const savedName = thrown instanceof StepError ? thrown.name : "";
     const isRejection = thrown instanceof RejectError || savedName === "RejectError";
     const note = finalBy === "savedFailure" && !isRejection ? forfeitedRetries : "";
     const error: ApplicationError = {

@@ -637,7 +637,7 @@ export class DemandHost implements ChannelHandler {
     );
   }
 
-  /** Adds the attempts, the batches and a dead item's request, which lists and streams leave out. */
+  /** Adds the attempts, batches and a dead item's request, which lists and streams leave out. */
   #withDetails(item: ItemInfo): ItemInfo {
     const details = this.queue.details(item.sequence, this.#components.clock.nowMs());
     const request = item.state === "dead" ? details?.request : undefined;

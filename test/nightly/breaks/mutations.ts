@@ -21,14 +21,14 @@ export const mutations: readonly SourceBreak[] = [
     name: "failures-of-steps-are-not-saved",
     checker: replayTest,
     file: execution,
-    from: "failure.save()",
+    from: "failure.save(false)",
     to: "failure",
   },
   {
     name: "suspension-forgets-a-pending-failure",
     checker: replayTest,
     file: execution,
-    from: "scope === undefined || this.isSnoozed",
+    from: "failures.length === 0 || this.isSnoozed",
     to: "true",
   },
   {

@@ -94,8 +94,7 @@ interface Page {
 
 /** See `WorkContext.batch`. */
 export function runBatch(steps: Steps, given: BatchArguments): Promise<BatchResult> {
-  return steps.execution.call(async () => {
-    const { name, saved } = steps.open<BatchResult>(given.name, "batch");
+  return steps.call<BatchResult>(given.name, "batch", async (name, saved) => {
     if (saved?.result !== undefined) return saved.result;
     const { demand, source } = given;
     const plan: Record<keyof BatchPlan<unknown>, unknown> = {

@@ -3,7 +3,8 @@
  * stores it.
  *
  * It is JSON in UTF-8, which the Python client writes too, and the console reads:
- * `{ "cursor"?: JSON, "steps": [entry, …] }`, with the entries in the order of their first save.
+ * `{ "cursor"?: JSON, "putOff"?: [name, …], "steps": [entry, …] }`. The entries are in the order of
+ * their first save. `putOff` has the calls that a suspension has kept from beginning.
  *
  * One save is in flight at a time, and all changes that come meanwhile share the next.
  */
@@ -30,6 +31,10 @@ export interface SavedFailure {
   readonly message: string;
   /** The program may have read `isLastAttempt`, so that must stay true in every replay. */
   readonly wasLastAttempt?: true;
+  /** Only a suspension has saved it, so nothing depends on it. */
+  readonly isProvisional?: true;
+  /** The run in which it was saved, unless that is the first. */
+  readonly run?: number;
   /** It has made the item dead in this run. A redrive begins another run, which forgets it. */
   readonly endedRun?: number;
 }
@@ -44,6 +49,12 @@ export interface BatchEntry {
   readonly movedEpochMs: number;
 }
 
+interface Saved {
+  readonly cursor?: unknown;
+  readonly putOff?: readonly string[];
+  readonly steps: readonly Entry[];
+}
+
 export type EntryType = "step" | "sleep" | "batch";
 
 /** It holds JSON text, so that the program cannot change a value that it was given. */
@@ -52,6 +63,7 @@ export class Checkpoint {
   readonly isForeign: boolean;
   cursorText: string | undefined;
   hasFailureOfLastAttempt = false;
+  putOffNames: ReadonlySet<string>;
   readonly #attempt: Attempt;
   readonly #entries = new Map<string, string>();
   #lastSave: Promise<Refusal | undefined> = Promise.resolve(undefined);
@@ -64,15 +76,32 @@ export class Checkpoint {
     this.#attempt = attempt;
     this.isForeign = saved === undefined;
     this.cursorText = JSON.stringify(saved?.cursor);
+    this.putOffNames = new Set(saved?.putOff);
     for (const entry of saved?.steps ?? []) {
       if ((entry.failure?.endedRun ?? run) === run) this.set(entry);
-      else if (entry.batch !== undefined) this.set({ ...entry, failure: undefined });
+      else this.forgetFailure(entry);
     }
   }
 
   get<Result>(name: string): Entry<Result> | undefined {
     const text = this.#entries.get(name);
     return text === undefined ? undefined : parse(text);
+  }
+
+  /** Whether an attempt has already made the call of this name. */
+  knows(name: string): boolean {
+    return this.#entries.has(name) || this.putOffNames.has(name);
+  }
+
+  provisionalFailures(): Entry[] {
+    const entries = [...this.#entries.values()].map((text) => parse<Entry>(text));
+    return entries.filter(({ failure }) => failure?.isProvisional);
+  }
+
+  /** The step will run again. A batch keeps its pages. */
+  forgetFailure(entry: Entry): void {
+    if (entry.batch === undefined) this.#entries.delete(entry.name);
+    else this.set({ ...entry, failure: undefined });
   }
 
   set(entry: Entry, text = JSON.stringify(entry)): void {
@@ -86,7 +115,10 @@ export class Checkpoint {
    */
   async save(subject: string): Promise<Refusal | undefined> {
     const cursor = this.cursorText === undefined ? "" : `"cursor":${this.cursorText},`;
-    const bytes = Buffer.from(`{${cursor}"steps":[${[...this.#entries.values()].join(",")}]}`);
+    const names = [...this.putOffNames].filter((name) => !this.#entries.has(name));
+    const putOff = names.length === 0 ? "" : `"putOff":${JSON.stringify(names)},`;
+    const steps = [...this.#entries.values()].join(",");
+    const bytes = Buffer.from(`{${cursor}${putOff}"steps":[${steps}]}`);
     if (bytes.length > maxCheckpointBytes) {
       const message =
         `With ${subject} the checkpoint has ${bytes.length} bytes, but at most ` +
@@ -121,12 +153,12 @@ export function typeOf({ untilEpochMs, batch }: Entry): EntryType {
 }
 
 /** @returns undefined unless the bytes have the form of a checkpoint. */
-function readCheckpoint(bytes: Uint8Array): { cursor?: unknown; steps: Entry[] } | undefined {
+function readCheckpoint(bytes: Uint8Array): Saved | undefined {
   try {
-    const saved = jsonCodec<{ steps: Entry[] }>("").fromBinary(bytes);
+    const saved = jsonCodec<Saved>("").fromBinary(bytes);
     // This throws for a value that is nested too deeply to be saved again.
     JSON.stringify(saved);
-    return saved.steps.every(isEntry) ? saved : undefined;
+    return saved.steps.every(isEntry) && Array.isArray(saved.putOff ?? []) ? saved : undefined;
   } catch {
     return undefined;
   }

@@ -17,9 +17,12 @@
  * its `next()`, and inside a step one call throws for any cause.
  *
  * **Failures.** A step's failure is *pending* in its scope. If it ends the scope, the original
- * error takes its place, and a retry runs the step again. If the scope goes on to another call or
- * is suspended, the program may have acted on the failure, so it is saved first. Such a call waits
- * one turn, because it may be in another branch of a `Promise.all` that the failure is ending.
+ * error takes its place, and a retry runs the step again. If the scope goes on to another call,
+ * the program may have acted on the failure, so it is saved first. Such a call waits one turn,
+ * because it may be in another branch of a `Promise.all` that the failure is ending.
+ *
+ * A suspension must neither repeat the step nor cost its retries. So it saves a pending failure as
+ * *provisional*, which is pending again in the replay. Only a new call makes that final.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -38,10 +41,11 @@ export type Ending<Result = never> =
   | { readonly type: "returned"; readonly result: Result }
   | { readonly type: "thrown"; readonly error: unknown };
 
-/** The failure of a step that is not saved yet. */
+/** The failure of a step from which the program has not gone on. */
 export interface PendingFailure {
   readonly original: unknown;
-  save(): Promise<void>;
+  isProvisional: boolean;
+  save(isProvisional: boolean): Promise<void>;
 }
 
 interface Scope {
@@ -50,11 +54,12 @@ interface Scope {
   readonly parent?: Scope;
   /** Ends the scope from outside. */
   abandon?: (reason: Error) => void;
-  end?: "returned" | "thrown";
+  hasEnded?: boolean;
   /** The keys are the errors that the program was given. */
   pending?: Map<unknown, PendingFailure>;
   /** It stays rejected if a save was refused, so that every later call of the scope halts. */
   savingFailures?: Promise<void>;
+  rejectedCalls?: { readonly call: CallPromise<unknown>; readonly error: unknown }[];
   /** One of its calls has thrown an InterruptedError. */
   wasWarned?: boolean;
 }
@@ -63,6 +68,25 @@ type Work<Result> = () => Result | Promise<Result>;
 
 /** Ends the work of a call that cannot go on in this attempt. The program never sees it. */
 export class Halt extends Error {}
+
+/** It knows whether the program awaits it, and its rejection never ends the process. */
+class CallPromise<Result> extends Promise<Result> {
+  static override readonly [Symbol.species] = Promise;
+  isAwaited = false;
+
+  constructor(source: Promise<Result>) {
+    super((resolve) => resolve(source));
+    super.then(undefined, () => undefined);
+  }
+
+  override then<Value = Result, Fallback = never>(
+    onValue?: ((value: Result) => Value | PromiseLike<Value>) | null,
+    onError?: ((error: unknown) => Fallback | PromiseLike<Fallback>) | null,
+  ): Promise<Value | Fallback> {
+    this.isAwaited = true;
+    return super.then(onValue, onError);
+  }
+}
 
 export const leaseEnded: Stop = {
   type: "stopped",
@@ -116,11 +140,15 @@ export class Execution {
     return this.#stop ?? ending;
   }
 
-  /** Runs one call of the program, after the pending failures of its scope have been saved. */
-  call<Result>(action: () => Promise<Result>): Promise<Result> {
+  /**
+   * Runs one call of the program, after the pending failures of its scope have been saved.
+   * @param isRepeat an earlier attempt has made this call, and so before any provisional failure.
+   */
+  call<Result>(action: () => Promise<Result>, isRepeat = false): Promise<Result> {
     const scope = this.#scope();
     return this.callAtOnce(async () => {
-      if (scope.pending !== undefined || scope.savingFailures !== undefined) {
+      const goesOn = isRepeat ? unsavedFailures(scope).length > 0 : scope.pending !== undefined;
+      if (goesOn || scope.savingFailures !== undefined) {
         await (scope.savingFailures ??= this.#saveFailures(scope));
         this.haltIfEnded();
       }
@@ -131,16 +159,19 @@ export class Execution {
   /** Runs one call of the program. If it throws a `Halt`, it is suspended. */
   callAtOnce<Result>(action: () => Promise<Result>): Promise<Result> {
     const scope = this.#scope();
-    const result: Promise<Result> = this.#whileActive(() => {
+    const { wasWarned } = scope;
+    const result = this.#whileActive(() => {
       this.haltIfEnded();
       return action();
     }).catch((error: unknown) => {
-      // The program may be waiting for another call, or may have ended.
-      if (error instanceof Halt || scope.end !== undefined) result.catch(() => undefined);
-      if (error instanceof Halt) return this.#suspend(scope);
+      // Inside a step, all calls that are in flight throw, because the step may wait for each.
+      if (error instanceof Halt)
+        return this.#suspend(scope, scope.type === "step" ? wasWarned : scope.wasWarned);
+      (scope.rejectedCalls ??= []).push({ call, error });
       throw error;
     });
-    return result;
+    const call: CallPromise<Result> = new CallPromise(result);
+    return call;
   }
 
   /** Calls a step's function or a batch's source. */
@@ -156,13 +187,13 @@ export class Execution {
   }
 
   /** @param error is about to be thrown to the caller. */
-  addFailure(error: Error, failure: PendingFailure): void {
+  addFailure(error: unknown, failure: PendingFailure): void {
     (this.#scope().pending ??= new Map()).set(error, failure);
   }
 
   /** Notes when the item must wake. @returns what the call must throw when its work is done. */
   waitUntil(epochMs: number): Halt {
-    if (!this.#isOver && this.#scope().end === undefined) {
+    if (!this.#isOver && this.#scope().hasEnded !== true) {
       this.#wakeEpochMs = Math.min(this.#wakeEpochMs, epochMs);
     }
     return new Halt();
@@ -183,14 +214,14 @@ export class Execution {
 
   /** @throws {Halt} if the caller may begin nothing more. */
   haltIfEnded(): void {
-    if (this.#scope().end !== undefined) throw new Halt();
+    if (this.#scope().hasEnded === true) throw new Halt();
     this.haltIfStopped();
   }
 
-  /** A step that has returned may have left callbacks behind, which still have its context. */
+  /** A step that has ended may have left callbacks behind, which still have its context. */
   #scope(): Scope {
     let scope = currentScope.getStore();
-    while (scope?.type === "step" && scope.end === "returned") scope = scope.parent;
+    while (scope?.type === "step" && scope.hasEnded === true) scope = scope.parent;
     return scope?.owner === this ? scope : this.#function;
   }
 
@@ -205,7 +236,10 @@ export class Execution {
     if (this.isInsideStep) return work();
     const scope: Scope = { owner: this, type: "function" };
     this.#function = scope;
-    return this.#runScope(scope, () => currentScope.run(scope, work));
+    const result = await this.#runScope(scope, () => currentScope.run(scope, work));
+    // The middleware may go on with a result that depends on these.
+    for (const [error, failure] of scope.pending ?? []) this.addFailure(error, failure);
+    return result;
   }
 
   async #runScope<Result>(scope: Scope, work: Work<Result>): Promise<Result> {
@@ -215,28 +249,30 @@ export class Execution {
         scope.abandon = reject;
         Promise.resolve(work()).then(resolve, reject);
       });
+      const unseen = scope.rejectedCalls?.find(({ call }) => !call.isAwaited);
+      if (unseen !== undefined) throw unseen.error;
     } catch (error) {
-      scope.end = "thrown";
+      scope.hasEnded = true;
       if (scope.type !== "step" && !this.#isOver) {
         // A sleep must not hide a failure beside it, and running steps are saved before a retry.
-        this.#function.end ??= "thrown";
+        this.#function.hasEnded = true;
         this.#wakeEpochMs = Infinity;
         if (this.#activeCalls > 0) await this.#untilIdle();
       }
       const failure = scope.pending?.get(error);
       throw failure === undefined ? error : failure.original;
     }
-    scope.end = "returned";
+    scope.hasEnded = true;
     // A sleep that has begun counts, although nobody awaits it.
     if (scope.type !== "step" && this.#wakeEpochMs < Infinity) throw await this.#interrupted();
     return result;
   }
 
-  async #suspend(scope: Scope): Promise<never> {
-    if (scope.end !== undefined) return never();
+  async #suspend(scope: Scope, wasWarned = false): Promise<never> {
+    if (scope.hasEnded === true && scope.type !== "step") return never();
     if (scope.type === "middleware") throw await this.#interrupted();
     const isFinal = this.#stop?.type === "mistake" || this.#attempt.isWithdrawn;
-    if (scope.wasWarned !== true && (isFinal || scope.type === "step")) {
+    if (!wasWarned && (isFinal || scope.type === "step")) {
       scope.wasWarned = true;
       throw this.#interruptedError();
     }
@@ -259,10 +295,11 @@ export class Execution {
       if (this.#isOver || this.#stop !== undefined) break;
       if (this.#wakeEpochMs === Infinity) return (this.#interruption = undefined);
       if (this.#activeCalls > 0) continue;
-      const scope = [this.#function, this.#middleware].find(hasFailuresToSave);
-      if (scope === undefined || this.isSnoozed) break;
+      const failures = [this.#function, this.#middleware].flatMap(unsavedFailures);
+      if (failures.length === 0 || this.isSnoozed) break;
+      for (const failure of failures) failure.isProvisional = true;
       // A refusal has already changed the ending.
-      await (scope.savingFailures = this.#saveFailures(scope)).catch(() => undefined);
+      await Promise.allSettled(failures.map((failure) => failure.save(true)));
     }
     if (this.#isOver) return undefined;
     this.#isOver = true;
@@ -282,10 +319,10 @@ export class Execution {
   async #saveFailures(scope: Scope): Promise<void> {
     while (scope.pending !== undefined) {
       await nextTurn();
-      if (scope.end !== undefined) throw new Halt();
+      if (scope.hasEnded === true) throw new Halt();
       const failures = [...scope.pending.values()];
       scope.pending = undefined;
-      await Promise.all(failures.map((failure) => failure.save()));
+      await Promise.all(failures.map((failure) => failure.save(false)));
     }
     scope.savingFailures = undefined;
   }
@@ -312,8 +349,9 @@ export class Execution {
   }
 }
 
-function hasFailuresToSave(scope: Scope | undefined): boolean {
-  return scope?.pending !== undefined && (scope.end ?? scope.savingFailures) === undefined;
+function unsavedFailures(scope: Scope | undefined): PendingFailure[] {
+  if (scope?.pending === undefined || scope.hasEnded === true) return [];
+  return [...scope.pending.values()].filter(({ isProvisional }) => !isProvisional);
 }
 
 /** Each promise is new, because a shared one would retain every function that awaits it. */

@@ -1,5 +1,5 @@
 import { brandError } from "../../error-brand.ts";
-import { codeOfChain, errorChain, formatStacks, truncate } from "../../error-chain.ts";
+import { codeOfChain, errorChain, fieldOf, formatStacks, truncate } from "../../error-chain.ts";
 
 const limits = { nameLength: 64, codeLength: 64, messageBytes: 256 } as const;
 
@@ -18,7 +18,7 @@ const limits = { nameLength: 64, codeLength: 64, messageBytes: 256 } as const;
  * });
  */
 export class StepError extends Error {
-  /** The name of the original error, such as `TypeError`. */
+  /** The name of the original error or its class, such as `TypeError`. */
   override readonly name: string;
   /** The `code` of the original error or of its first cause that has one, or else its name. */
   readonly code: string;
@@ -40,11 +40,20 @@ export class StepError extends Error {
 /** @internal */
 export function stepErrorOf(step: string, original: unknown): StepError {
   const chain = errorChain(original);
-  const [{ name, message }] = chain;
+  const [own, ...causes] = chain;
+  const { message } = own;
+  // A `catch` cannot ask for the class, and many classes set no name.
+  const isUnnamed = own.name === "Error" && !(original instanceof StepError);
+  const name = isUnnamed
+    ? truncate(fieldOf(fieldOf(original, "constructor"), "name") ?? "", Infinity)
+    : own.name;
+  const number = fieldOf(original, "code");
+  const isCoded = typeof number === "number" && !(original instanceof DOMException);
+  const code = isCoded ? String(number) : codeOfChain([{ ...own, name }, ...causes]);
   const { read } = new TextEncoder().encodeInto(message, new Uint8Array(limits.messageBytes));
   const error = new StepError(step, {
     name: truncate(name || "Error", limits.nameLength),
-    code: truncate(codeOfChain(chain), limits.codeLength),
+    code: truncate(code, limits.codeLength),
     message: message.slice(0, read),
   });
   // A program that logs the error should see where the step has failed.

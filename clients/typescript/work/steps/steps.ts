@@ -41,6 +41,8 @@ export type Conclusion<Result> =
   | Exclude<Ending<Result>, { type: "suspended" | "thrown" }>
   | Failure;
 
+type FailedEntry = Entry & Required<Pick<Entry, "failure">>;
+
 const maxNameBytes = 256;
 
 /** A checkpoint has no room for more failures than this. */
@@ -103,8 +105,7 @@ export class Steps {
   /** See `WorkContext.step`. */
   step<Result>(given: string, work: (key: string) => Result): Promise<AfterJson<Awaited<Result>>>;
   step(given: string, work: (key: string) => unknown): Promise<unknown> {
-    return this.execution.call(async () => {
-      const { name, saved } = this.open(given, "step");
+    return this.call(given, "step", async (name, saved) => {
       if (saved !== undefined) return saved.result;
       checkFunction(`The second argument of the step "${name}"`, work);
       this.beginWork();
@@ -115,8 +116,7 @@ export class Steps {
 
   /** See `WorkContext.sleep`. */
   sleep(given: string, until: number | Date): Promise<void> {
-    return this.execution.call(async () => {
-      const { name, saved } = this.open(given, "sleep");
+    return this.call(given, "sleep", async (name, saved) => {
       const untilEpochMs =
         saved?.untilEpochMs ?? this.#endOf(`The sleep "${name}"`, until, maxDelayMs);
       const isOver = untilEpochMs <= this.nowEpochMs();
@@ -141,49 +141,33 @@ export class Steps {
   /** Call it when the execution has ended. It waits for the save in flight. */
   async conclude<Result>(ending: Ending<Result>): Promise<Conclusion<Result>> {
     await this.#checkpoint.flushed();
-    if (ending.type === "suspended") return this.#sleepUntil(ending.wakeEpochMs);
-    if (ending.type !== "thrown") return ending;
-    const names = this.#failedStepsIn(ending.error);
-    const entries = names.map((name) => this.#checkpoint.get(name));
-    const finalBy = this.#checkpoint.hasFailureOfLastAttempt ? "lastAttempt" : undefined;
-    const unwrapped = [...this.#failures.values()].findLast((it) => it.original === ending.error);
-    const failure = { ...ending, step: names[0] ?? unwrapped?.name, finalBy } as const;
-    if (entries.length === 0 || !entries.every(hasFailure)) return failure;
-    const endedRun = this.item.run ?? 1;
-    for (const entry of entries) {
-      this.#checkpoint.set({ ...entry, failure: { ...entry.failure, endedRun } });
-    }
-    const refusal = await this.#checkpoint.save(`the failure of "${names[0]}"`);
-    if (refusal === undefined) return { ...failure, finalBy: finalBy ?? "savedFailure" };
-    return stopOf(refusal) ?? this.#sleepUntil(this.nowEpochMs() + (refusal.retryAfterMs ?? 0));
+    if (ending.type === "thrown") return this.#concludeFailure(ending.error);
+    if (ending.type !== "suspended") return ending;
+    const forgotten = this.execution.isSnoozed ? this.#checkpoint.provisionalFailures() : [];
+    return (await this.#forget(forgotten)) ?? this.#sleepUntil(ending.wakeEpochMs);
   }
 
-  /**
-   * Takes a name for this attempt, and returns it as it is in UTF-8, with its entry.
-   * @throws {StepError} if the entry is a failure.
-   */
-  open<Result>(given: unknown, type: EntryType): { name: string; saved?: Entry<Result> } {
-    if (this.#checkpoint.isForeign) throw this.reject(foreignCheckpoint);
-    const sizeBytes = typeof given === "string" ? Buffer.byteLength(given) : 0;
-    if (typeof given !== "string" || sizeBytes === 0 || sizeBytes > maxNameBytes) {
-      const shown = typeof given === "string" ? `has ${sizeBytes} bytes` : `is a ${typeof given}`;
-      throw this.reject(`The name of a ${type} ${shown}. Use text of 1 to ${maxNameBytes} bytes.`);
-    }
-    const name = given.toWellFormed();
-    if (type !== "step") this.#checkOutsideStep(`The ${type} "${name}"`);
-    if (this.#usedNames.has(name)) {
-      const remedy = `Give each its own${type === "sleep" ? ", or poll with snooze" : ""}.`;
-      throw this.reject(`The name "${name}" is used twice in one attempt. ${remedy}`);
-    }
-    this.#usedNames.add(name);
-    const saved = this.#checkpoint.get<Result>(name);
-    if (saved !== undefined && typeOf(saved) !== type) {
-      throw this.reject(`The ${type} "${name}" was saved as a ${typeOf(saved)}. Use another name.`);
-    }
-    if (saved?.failure === undefined) return { name, saved };
-    const error = new StepError(name, saved.failure);
-    this.#failures.set(error, { name });
-    throw error;
+  /** Runs a call that has a name. `action` gets that as it is in UTF-8, and its entry. */
+  call<Result>(
+    given: unknown,
+    type: EntryType,
+    action: (name: string, saved?: Entry<Result>) => Promise<Result>,
+  ): Promise<Result> {
+    const isRepeat = typeof given === "string" && this.#checkpoint.knows(given.toWellFormed());
+    return this.execution.call(async () => {
+      const name = this.#takeName(given, type);
+      const saved = this.#checkpoint.get<Result>(name);
+      if (saved !== undefined && typeOf(saved) !== type) {
+        throw this.reject(
+          `The ${type} "${name}" was saved as a ${typeOf(saved)}. Use another name.`,
+        );
+      }
+      if (!hasFailure(saved)) return action(name, saved);
+      const error = new StepError(name, saved.failure);
+      this.#failures.set(error, { name });
+      if (saved.failure.isProvisional === true) this.#addPending(saved, error, error);
+      throw error;
+    }, isRepeat);
   }
 
   /** Identifies a step or a batch in all attempts, until a redrive restarts the item. */
@@ -234,10 +218,10 @@ export class Steps {
     this.execution.haltIfStopped();
     const error = stepErrorOf(entry.name, original);
     const { name, code, message } = error;
-    const failure = { name, code, message, wasLastAttempt: this.isLastAttempt || undefined };
-    const save = () => this.put({ ...entry, failure });
+    const [wasLastAttempt, run] = [this.isLastAttempt || undefined, this.item.run];
+    const failure = { name, code, message, wasLastAttempt, run };
     this.#failures.set(error, { name: entry.name, original });
-    this.execution.addFailure(error, { original, save });
+    this.#addPending({ ...entry, failure }, error, original);
     return error;
   }
 
@@ -255,6 +239,65 @@ export class Steps {
       // The error could quote the value, which is as secret as a payload.
     }
     throw this.reject(`${subject} is not JSON. Leave out functions, bigints and cycles.`);
+  }
+
+  #takeName(given: unknown, type: EntryType): string {
+    if (this.#checkpoint.isForeign) throw this.reject(foreignCheckpoint);
+    const sizeBytes = typeof given === "string" ? Buffer.byteLength(given) : 0;
+    if (typeof given !== "string" || sizeBytes === 0 || sizeBytes > maxNameBytes) {
+      const shown = typeof given === "string" ? `has ${sizeBytes} bytes` : `is a ${typeof given}`;
+      throw this.reject(`The name of a ${type} ${shown}. Use text of 1 to ${maxNameBytes} bytes.`);
+    }
+    const name = given.toWellFormed();
+    if (type !== "step") this.#checkOutsideStep(`The ${type} "${name}"`);
+    if (this.#usedNames.has(name)) {
+      const remedy = `Give each its own${type === "sleep" ? ", or poll with snooze" : ""}.`;
+      throw this.reject(`The name "${name}" is used twice in one attempt. ${remedy}`);
+    }
+    this.#usedNames.add(name);
+    return name;
+  }
+
+  #addPending(entry: FailedEntry, error: StepError, original: unknown): void {
+    const checkpoint = this.#checkpoint;
+    const save = (isProvisional: boolean) => {
+      if (isProvisional)
+        checkpoint.putOffNames = new Set([...checkpoint.putOffNames, ...this.#usedNames]);
+      const failure = { ...entry.failure, isProvisional: isProvisional || undefined };
+      return this.put({ ...entry, failure });
+    };
+    const isProvisional = entry.failure.isProvisional === true;
+    this.execution.addFailure(error, { original, isProvisional, save });
+  }
+
+  async #concludeFailure(error: unknown): Promise<Stop | Failure> {
+    const checkpoint = this.#checkpoint;
+    const refused = await this.#forget(checkpoint.provisionalFailures());
+    if (refused !== undefined) return refused;
+    const names = this.#failedStepsIn(error);
+    const entries = names.map((name) => checkpoint.get(name));
+    const finalBy = checkpoint.hasFailureOfLastAttempt ? "lastAttempt" : undefined;
+    const unwrapped = [...this.#failures.values()].findLast((it) => it.original === error);
+    const failure = { type: "thrown", error, step: names[0] ?? unwrapped?.name, finalBy } as const;
+    if (entries.length === 0 || !entries.every(hasFailure)) return failure;
+    const { run = 1 } = this.item;
+    // A redrive has forgotten the failure that ended the item, and that one has hidden these.
+    const stale = entries.filter((it) => (it.failure.run ?? 1) !== run);
+    if (stale.length > 0) return (await this.#forget(stale)) ?? this.#sleepUntil(0);
+    for (const it of entries) checkpoint.set({ ...it, failure: { ...it.failure, endedRun: run } });
+    return (await this.#saveAtEnd()) ?? { ...failure, finalBy: finalBy ?? "savedFailure" };
+  }
+
+  async #forget(entries: readonly Entry[]): Promise<Stop | undefined> {
+    for (const entry of entries) this.#checkpoint.forgetFailure(entry);
+    return entries.length === 0 ? undefined : this.#saveAtEnd();
+  }
+
+  /** @returns how the attempt ends instead, if the save is refused. */
+  async #saveAtEnd(): Promise<Stop | undefined> {
+    const refusal = await this.#checkpoint.save("the failure of a step");
+    if (refusal === undefined) return undefined;
+    return stopOf(refusal) ?? this.#sleepUntil(this.nowEpochMs() + (refusal.retryAfterMs ?? 0));
   }
 
   async #runStep(name: string, work: (key: string) => unknown): Promise<Entry> {
@@ -326,6 +369,6 @@ function stopOf({ code, message }: Refusal): Stop | undefined {
   return { type: "mistake", error: new RejectError(code, message) };
 }
 
-function hasFailure(entry?: Entry): entry is Entry & Required<Pick<Entry, "failure">> {
+function hasFailure(entry?: Entry): entry is FailedEntry {
   return entry?.failure !== undefined;
 }

@@ -128,7 +128,7 @@ async function runSuspended(program: Statement[], faultAt: (point: number) => Fa
     await worker.close();
     if (settlement.case === "sleep") vi.setSystemTime(Date.now() + settlement.value.delayMs);
     else if (settlement.case !== "release")
-      return { points, report: interpreter.report(outcomeOf(settlement)) };
+      return { points, end: settlement.case, report: interpreter.report(outcomeOf(settlement)) };
   }
   return { points, report: interpreter.report("The item never ends.") };
 }
@@ -143,13 +143,16 @@ test("a program has the same outcome and runs the same steps, wherever it is sus
   onTestFinished(() => void vi.useRealTimers());
   const property = fc.asyncProperty(blocks(2), async (program) => {
     const expected = await runPlainly(program);
-    const { points, report } = await runSuspended(program, () => undefined);
+    // Among branches, the order in time decides whether a failure is retried.
+    const isSequential = !JSON.stringify(program).includes("parallel");
+    const { points, end, report } = await runSuspended(program, () => undefined);
     expect(report).toEqual(expected);
     expect((await runSuspended(program, () => "close")).report).toEqual(expected);
     for (let point = 0; point < points; point++) {
       for (const fault of ["close", "QUEUE_FULL", "STALE_LEASE"] as const) {
-        const seen = (await runSuspended(program, (at) => (at === point ? fault : undefined)))
-          .report;
+        const run = await runSuspended(program, (at) => (at === point ? fault : undefined));
+        const seen = run.report;
+        if (isSequential) expect(run.end).toBe(end);
         // A step runs again if its save was refused.
         if (fault !== "close") seen.ran = [...new Set(seen.ran)];
         expect(seen).toEqual(expected);

@@ -7,6 +7,7 @@ import {
   StepError,
 } from "../../../../../../clients/typescript/index.ts";
 import { deliver, type Job, later, start, turns } from "../../../../../support/step-jobs.ts";
+import { testApp } from "../../../../../support/test-app.ts";
 
 const hourMs = 3_600_000;
 const fail = () => Promise.reject(later());
@@ -119,6 +120,61 @@ describe("a suspension", () => {
     expect([log.slice(1), (await status())?.state]).toEqual([["work"], "done"]);
   });
 
+  test("lets a step clean up that waits for several calls inside it", async () => {
+    const log: unknown[] = [];
+    const { confirm } = await deliver(({ step, save }) =>
+      step("outer", () => Promise.allSettled([save(1), save(2)]).finally(() => log.push("clean"))),
+    );
+    await confirm({ code: "QUEUE_FULL" });
+    expect(log).toEqual(["clean"]);
+  });
+
+  test.each([
+    ["sleep", later(), "done"],
+    ["sleep", new RejectError("NO", "No."), "dead"],
+    ["closing worker", later(), "done"],
+  ])("by a %s beside a failure lets %s decide the retry", async (cause, error, state) => {
+    const { environment, demand, worker } = await testApp();
+    const attempts: number[] = [];
+    const work: Job = async ({ step, sleep, attempt }) => {
+      const failing = step("a", async () => {
+        await turns(30);
+        if (attempts.push(attempt) === 1) throw error;
+      });
+      const other = step("b1", () => void (cause === "sleep" || old.close())).then(() =>
+        cause === "sleep" ? sleep("b2", 1) : step("b2", () => undefined),
+      );
+      await Promise.all([failing, other]).finally(() => turns(30));
+    };
+    const old = worker("jobs", (_request, job) => work(job));
+    const jobs = demand("jobs");
+    const { id } = await jobs.add(null);
+    await environment.runDue();
+    await old.close();
+    worker("jobs", (_request, job) => work(job));
+    await environment.advance(60_000);
+    expect([attempts, (await jobs.lookup(id))?.state]).toEqual([
+      state === "done" ? [1, 2] : [1],
+      state,
+    ]);
+  });
+
+  test.each([
+    ["final at a new step", ["card", "invoice"]],
+    ["forgotten at a snooze", ["card", "card", "card"]],
+  ])("leaves a failure that is %s", async (what, expected) => {
+    const ran: string[] = [];
+    const { environment, status } = await start(async ({ step, sleep, snooze, attempt }) => {
+      const card = step("card", () => (ran.push("card"), fail()));
+      await Promise.allSettled([card, sleep("wait", 1)]);
+      if (what.includes("step")) await step("invoice", () => ran.push("invoice"));
+      else if (ran.length === 1) await snooze(100);
+      if (attempt === 1) throw later();
+    });
+    await environment.advance(2_000);
+    expect([ran, (await status())?.state]).toEqual([expected, "done"]);
+  });
+
   test("throws once inside a step, whose result is then ignored", async () => {
     const log: unknown[] = [];
     const { confirm, link } = await deliver(({ step, save }) =>
@@ -160,6 +216,13 @@ describe("a failure that the function goes on from", () => {
     expect(saves()).toEqual([{ steps: [{ name: "a", failure }] }]);
   });
 
+  test("is saved if the function returns, and its middleware goes on", async () => {
+    const { saves } = await deliver(({ step }) => step("a", fail).catch(() => 0), undefined, {
+      middleware: (_item, job, next) => next().then(job.save),
+    });
+    expect(saves()).toMatchObject([{ steps: [{ failure: { code: "NOT_YET" } }] }]);
+  });
+
   test("holds back every branch until the queue has it", async () => {
     const ran: string[] = [];
     const { confirm } = await deliver(async ({ step }) => {
@@ -188,6 +251,60 @@ describe("a failure that the function goes on from", () => {
     await environment.runDue();
     const fields = [true, "TypeError", "ECONNRESET", "€".repeat(85), "card", undefined];
     expect([calls, caught]).toEqual([1, [fields, fields, fields]]);
+  });
+
+  test("has the class and the numeric code of an error without a name", async () => {
+    class CardError extends Error {
+      code = 11_000;
+    }
+    const { status } = await start(({ step }) =>
+      step("a", () => Promise.reject(new CardError())).catch((it) => [it.name, it.code]),
+    );
+    expect((await status())?.outcome).toMatchObject({ result: ["CardError", "11000"] });
+  });
+
+  test("does not stop a call from a callback that its step has left behind", async () => {
+    const { status } = await start(async ({ step }) => {
+      let left: Promise<number> | undefined;
+      await step("a", () => ((left = turns(2).then(() => step("b", () => 7))), fail())).catch(
+        () => 0,
+      );
+      return left;
+    });
+    expect((await status())?.outcome).toMatchObject({ result: 7 });
+  });
+
+  test("needs only one redrive if others were saved with it", async () => {
+    const uploaded: string[] = [];
+    let isAway = true;
+    const { environment, jobs, status } = await start(({ step }) => {
+      const upload = (name: string) => step(name, () => (isAway ? fail() : uploaded.push(name)));
+      return Promise.all(["a", "b", "c"].map(upload)).finally(() => step("notify", () => 1));
+    });
+    for (const state of ["dead", "done"]) {
+      isAway = state === "dead";
+      await jobs.redriveMany({ all: true });
+      await environment.runDue();
+      expect((await status())?.state).toBe(state);
+    }
+    expect(uploaded).toEqual(["a", "b", "c"]);
+  });
+
+  test.each<[string, true | undefined, Job]>([
+    [
+      "a hold in a last attempt",
+      true,
+      () => Promise.reject(new RetryableError("BUSY", "", { holdKeyMs: 1 })),
+    ],
+    [
+      "an unsaved failure beside it",
+      undefined,
+      ({ step }) => Promise.any([step("a", fail), step("b", fail)]),
+    ],
+  ])("does not prevent the retry of %s", async (_what, wasLastAttempt, work) => {
+    const failure = { name: "Error", code: "NO", message: "", wasLastAttempt };
+    const { link } = await deliver(work, JSON.stringify({ steps: [{ name: "a", failure }] }));
+    expect(link.settled).toMatchObject([{ case: "fail" }]);
   });
 
   test("is neither seen nor saved after an abort", async () => {
@@ -256,6 +373,18 @@ describe("a failure that the function goes on from", () => {
     await environment.runDue();
     expect([ran.slice(5), (await status())?.state]).toEqual([["parcel"], "done"]);
   });
+});
+
+test.each([
+  ["late", "complete"],
+  ["never", "fail"],
+])("a failed step that is awaited %s ends no process, and is not lost", async (when, end) => {
+  const { link } = await deliver(async ({ step }) => {
+    const call = step("a", fail);
+    await turns(1);
+    if (when === "late") await call.catch(() => undefined);
+  });
+  expect(link.settled).toMatchObject([{ case: end }]);
 });
 
 describe("a failure that ends the function", () => {
