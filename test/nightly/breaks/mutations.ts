@@ -53,6 +53,13 @@ export const mutations: readonly SourceBreak[] = [
     to: "await this.#fs.rm(",
   },
   {
+    name: "proposed-backup-need-not-confirm",
+    checker: "test/unit/sidecar/work/replication/queue-pod.test.ts",
+    file: "sidecar/work/replication/primary.ts",
+    from: 'if (phase.name !== "filling") tick',
+    to: 'if (phase.name === "named") tick',
+  },
+  {
     name: "quiescent-backup-never-wakes",
     checker: "test/unit/sidecar/work/replication/queue-pod.test.ts",
     file: "sidecar/work/replication/queue-pod.ts",

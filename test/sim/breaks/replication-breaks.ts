@@ -119,14 +119,6 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: "good?.propose(",
   },
   {
-    name: "proposed-backup-need-not-confirm",
-    checker: "one-ticket",
-    firstSeed: 432,
-    file: `${folder}primary.ts`,
-    from: 'if (phase.name !== "filling") tick',
-    to: 'if (phase.name === "named") tick',
-  },
-  {
     name: "proposed-backup-does-not-take-over",
     checker: "needless-loss",
     firstSeed: 1_222,

@@ -208,7 +208,8 @@ describe("backups", () => {
     expect(rig.queue.details(Number(leases[0]?.sequence), 0)?.request).toHaveLength(6_000);
   });
 
-  test("a proposed backup takes over even if the authority never got the proposal", () => {
+  /** The primary `a` has one item, and has proposed `b` while the authority is away. */
+  function withProposedBackup(): PodsRig {
     const rig = new PodsRig();
     rig.add("a");
     rig.set("stopping", "c");
@@ -219,6 +220,20 @@ describe("backups", () => {
     rig.release();
     rig.wait(11_000);
     expect(rig.pod("b").phase).toBe("backup");
+    return rig;
+  }
+
+  test("an add is acknowledged only when a proposed backup has confirmed it", () => {
+    const rig = withProposedBackup();
+    rig.isHeld = (from) => from === "b";
+    const reply = rig.add("a");
+    expect(reply()).toBeUndefined();
+    rig.release();
+    expect(reply()).toMatchObject({ kind: "added" });
+  });
+
+  test("a proposed backup takes over even if the authority never got the proposal", () => {
+    const rig = withProposedBackup();
     rig.isAuthorityAway = false;
     rig.set("ended", "a");
     expect(rig.term).toMatchObject({ queueId: 77, primary: { nodeId: "b" } });
