@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from spillway import Attempt, Demand, Interrupted, RetryableError, Worker, _steps, current_attempt
+from spillway.app.v1 import work_pb2 as pb
 from spillway.testing import Environment, _Runner
 
 SEED = int(os.environ.get("SEED", 1))
@@ -31,8 +32,8 @@ def generate(random: Random, depth: int, is_in_step: bool = False) -> Node:
     if depth == 0 or random.random() < 0.15:
         return Node(random.choice(["step", "step", "fail", "step" if is_in_step else "sleep"]), [])
     # The threads of the interpreter do not copy the context, which a step's own threads must.
-    sorts = ["sequence", "loop", "try", "try", "outer", *([] if is_in_step else ["parallel"] * 2)]
-    sort = random.choice(sorts)
+    sorts = ["sequence", "loop", "try", "try", "undo", "outer"]
+    sort = random.choice(sorts if is_in_step else [*sorts, "parallel", "parallel"])
     first, second = (generate(random, depth - 1, is_in_step or sort == "outer") for _ in range(2))
     return Node(sort, [first] * 3 if sort == "loop" else [first, second])
 
@@ -41,11 +42,16 @@ def children_of(node: Node, name: str) -> list[tuple[Node, str]]:
     return [(child, f"{name}{index}") for index, child in enumerate(node.children)]
 
 
+def has_branches(node: Node) -> bool:
+    return node.sort == "parallel" or any(map(has_branches, node.children))
+
+
 @dataclass
 class Trace:
     ran: list[str] = field(default_factory=list)
     caught: set[tuple[str, str]] = field(default_factory=set)
     outcome: object = None
+    is_retried: bool = False
 
 
 def expect(node: Node, name: str, trace: Trace) -> list[str] | str:
@@ -54,11 +60,12 @@ def expect(node: Node, name: str, trace: Trace) -> list[str] | str:
         trace.ran.append(name)
     if not (children := children_of(node, name)):
         return name if node.sort == "fail" else [name]
-    if node.sort == "try":
+    if node.sort in ("try", "undo"):
         if isinstance(tried := expect(*children[0], trace), list):
             return tried
         trace.caught.add((name, tried))
-        return expect(*children[1], trace)
+        handled = expect(*children[1], trace)
+        return tried if node.sort == "undo" and isinstance(handled, list) else handled
     lazy, results = (expect(*it, trace) for it in children), []
     for it in list(lazy) if node.sort == "parallel" else lazy:
         if isinstance(it, str):
@@ -91,12 +98,15 @@ class Interpreter:
             case "sleep":
                 self.job.sleep(name, 1) if is_plain else await self.job.sleep_async(name, 1)
                 return [name]
-            case "try":
+            case "try" | "undo":
                 try:
                     return await self.run(*children[0])
                 except Exception as error:
                     self.trace.caught.add((name, getattr(error, "code", "no code")))
-                    return await self.run(*children[1])
+                    handled = await self.run(*children[1])
+                    if node.sort == "undo":
+                        raise
+                    return handled
             case "parallel":
                 settled = await self.settle_all(children)
                 for wanted in (Interrupted, BaseException):
@@ -142,12 +152,18 @@ def execute(program: Node, mode: str, closes_after: range) -> tuple[Trace, int]:
                 self._stopping.set()
             super().save(delivery, checkpoint)
 
+        def _settle(self, attempt: Attempt, settle: pb.Settle) -> None:
+            """Notes a retry, and ends the item instead."""
+            if settle.fail.error.retryable:
+                trace.is_retried, settle.fail.error.retryable = True, False
+            super()._settle(attempt, settle)
+
     async def work(_: None) -> Any:
         return await Interpreter(current_attempt(), mode, trace).run(program, "n")
 
     function: Any = (lambda _: run_plain(work(None))) if mode == "threads" else work
     worker.capability("jobs")(function)
-    with Environment(worker, max_attempts=1) as environment, pytest.MonkeyPatch.context() as patch:
+    with Environment(worker) as environment, pytest.MonkeyPatch.context() as patch:
         patch.setattr("spillway.testing._Runner", ClosingRunner)
         patch.setattr(_steps, "_LINGER_SECONDS", 0)
         patch.setattr("spillway._errors.stack_of", lambda _: "")  # It takes most of the time.
@@ -165,9 +181,14 @@ def violations(mode: str) -> Iterator[str]:
         program, expected = generate(random, 3), Trace()
         expected.outcome = expect(program, "n", expected)
         expected.ran.sort()
+        saved = [code for _, code in expected.caught]
+        expected.is_retried = isinstance(expected.outcome, str) and expected.outcome not in saved
         _, save_count = execute(program, mode, range(0))
         for points in (range(0), range(1_000), *(range(it, it + 1) for it in range(save_count))):
-            if (trace := execute(program, mode, points)[0]) != expected:
+            trace, _ = execute(program, mode, points)
+            if has_branches(program):  # Timing decides whether a call follows a failure.
+                trace.is_retried = expected.is_retried
+            if trace != expected:
                 yield f"SEED={SEED}: {program}, closed after {points}: {trace}, not {expected}"
 
 
@@ -193,5 +214,5 @@ def test_the_property_fails_if_except_exception_sees_suspensions(
 def test_the_property_fails_if_failures_are_not_saved(
     monkeypatch: pytest.MonkeyPatch, mode: str
 ) -> None:
-    monkeypatch.setattr(_steps.Steps, "_set_failure", lambda *_: None)
+    monkeypatch.setattr("spillway._checkpoint.Checkpoint.set_failure", lambda *_: None)
     assert any(violations(mode))

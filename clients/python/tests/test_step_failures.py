@@ -13,7 +13,16 @@ from typing import Any
 import pytest
 from rig import WAIT_SECONDS, Rig, eventually
 
-from spillway import Attempt, Demand, RejectError, StepError, Worker, current_attempt
+from spillway import (
+    Attempt,
+    Demand,
+    RejectError,
+    RetryableError,
+    StepError,
+    Worker,
+    current_attempt,
+)
+from spillway._errors import step_error_of
 from spillway.testing import AddedItem, Environment
 
 jobs = Demand("jobs")
@@ -33,6 +42,9 @@ class Story:
         self.passes(key)
         raise ConnectionError("It is down.")
 
+    def fails_once(self, key: str) -> None:
+        (self.passes if key.split(".")[-1] in self.ran else self.fails)(key)
+
     def run(self, function: Any, middleware: Any = None) -> AddedItem:
         self.environment.workers.append(worker := Worker(middleware=middleware))
         worker.capability("jobs")(function)
@@ -44,6 +56,10 @@ class Story:
             with suppress(ConnectionError, StepError, ExceptionGroup):
                 self.environment.advance(60)
         return self.environment.added(jobs)[0]
+
+
+def saved_by(item: AddedItem) -> Any:
+    return json.loads(item._checkpoint or "")
 
 
 @pytest.fixture
@@ -71,7 +87,7 @@ def test_every_attempt_catches_the_same_error_of_a_step_that_ran_once(story: Sto
     failure = {"name": "RejectError", "code": "DECLINED", "message": "€" * 85}
     assert (item.state, story.ran) == ("done", ["charge"])
     assert seen == [("charge", *failure.values(), None)] * 2
-    assert json.loads(item._checkpoint or "")["steps"][0] == {"name": "charge", "failure": failure}
+    assert saved_by(item)["steps"][0] == {"name": "charge", "durationMs": 0, "failure": failure}
 
 
 def test_a_middleware_gets_the_original_error_and_its_step_forfeits_no_retry(story: Story) -> None:
@@ -281,3 +297,203 @@ def test_a_redrive_lets_a_failed_batch_go_on_from_its_page(story: Story) -> None
     jobs.redrive_many(all=True)
     story.environment.run()
     assert [it.request for it in story.environment.added(children)] == [1, 2]
+
+
+async def fail_beside_sleep(function: Any) -> None:
+    """Raises the error of a step only after a sleep that began before it has ended."""
+    job = current_attempt()
+    calls = job.sleep_async("rest", 1), job.step_async("bad", function)
+    for result in await asyncio.gather(*calls, return_exceptions=True):
+        if result is not None:
+            raise result
+
+
+@pytest.mark.parametrize(
+    ("reaction", "state", "ran"),
+    [
+        ("raise", "done", ["bad", "bad"]),
+        ("another error", "done", ["bad", "bad"]),
+        ("snooze", "done", ["bad", "bad"]),
+        ("step", "dead", ["bad", "undo"]),
+        ("save", "dead", ["bad"]),
+    ],
+)
+def test_a_failure_beside_a_sleep_is_retried_unless_a_new_call_follows(
+    story: Story, reaction: str, state: str, ran: list[str]
+) -> None:
+    async def work(_: None) -> None:
+        job = current_attempt()
+        try:
+            await fail_beside_sleep(story.fails_once)
+        except StepError:
+            match reaction:
+                case "another error":
+                    raise ConnectionError from None
+                case "snooze":
+                    await job.snooze_async(1)
+                case "step":
+                    await job.step_async("undo", story.passes)
+                case "save":
+                    await job.save_async(1)
+            raise
+
+    item = story.run(work)
+    assert (item.state, story.ran) == (state, ran)
+    assert "isProvisional" not in str(saved_by(item))
+
+
+@pytest.mark.parametrize("is_rejection", [True, False])
+def test_a_sleep_gives_no_retry_to_a_rejection_or_a_last_attempt(
+    story: Story, is_rejection: bool
+) -> None:
+    def bad(key: str) -> None:
+        story.passes(key)
+        raise RejectError("NO", "Never.") if is_rejection else ConnectionError()
+
+    async def work(_: None) -> None:
+        if not is_rejection and current_attempt().number < 3:
+            raise ConnectionError
+        await fail_beside_sleep(bad)
+
+    assert (story.run(work).state, story.ran) == ("dead", ["bad"])
+
+
+def test_a_step_that_a_closing_worker_has_put_off_forfeits_no_retry(story: Story) -> None:
+    seen = []
+
+    async def bad(key: str) -> None:
+        if not story.ran:
+            current_attempt()._stream._stopping.set()  # type: ignore[attr-defined]
+        await asyncio.sleep(0)
+        story.fails_once(key)
+
+    async def work(_: None) -> None:
+        if story.ran:
+            seen.append(saved_by(story.environment.added(jobs)[0]))
+        step = current_attempt().step_async
+        calls = step("bad", bad), step("good", story.passes)
+        results: Any = await asyncio.gather(*calls, return_exceptions=True)
+        if error := results[1] or results[0]:
+            raise error
+
+    assert (story.run(work).state, story.ran) == ("done", ["bad", "good", "bad"])
+    assert [it.get("putOff") for it in seen] == [["good"], None]
+    assert seen[0]["steps"][0]["failure"]["isProvisional"] is True
+
+
+def test_one_redrive_runs_all_failed_branches_again(
+    story: Story, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def bad(key: str) -> None:
+        await asyncio.sleep(0)
+        story.fails_once(key)
+
+    async def work(_: None) -> None:
+        step = current_attempt().step_async
+        results = await asyncio.gather(*(step(it, bad) for it in "abcde"), return_exceptions=True)
+        for error in filter(None, results):
+            await step("notify", story.passes)
+            raise error
+
+    item = story.run(work)
+    caplog.clear()
+    jobs.redrive_many(all=True)
+    for _ in range(5):
+        story.environment.run()
+    assert (item.state, story.ran, caplog.text) == ("done", [*"abcde", "notify", *"abcde"], "")
+
+
+def test_a_failure_that_is_saved_after_a_redrive_kills_the_job_again(story: Story) -> None:
+    def work(_: None) -> None:
+        try:
+            current_attempt().step("bad", story.fails)
+        finally:
+            current_attempt().sleep(f"rest {len(story.ran)}", 1)
+
+    story.run(work)
+    jobs.redrive_many(all=True)
+    assert (story.go_on().state, story.ran) == ("dead", ["bad", "bad"])
+
+
+@pytest.mark.parametrize("how", ["pool", "to_thread"])
+def test_another_error_never_takes_back_a_failure_that_was_acted_on(story: Story, how: str) -> None:
+    def in_pool(_: None) -> None:
+        step = current_attempt().step
+        with ThreadPoolExecutor() as pool:
+            if pool.submit(step, "card", story.fails_once).exception():
+                pool.submit(step, "invoice", story.passes).result()
+            pool.submit(step, "ship", story.fails_once).result()
+
+    async def in_threads(_: None) -> None:
+        job = current_attempt()
+        card = job.step_async("card", story.fails_once)
+        if any(await asyncio.gather(card, return_exceptions=True)):
+            await asyncio.to_thread(job.step, "invoice", story.passes)
+        await asyncio.to_thread(job.step, "ship", story.fails_once)
+
+    assert story.run(in_pool if how == "pool" else in_threads).state == "done"
+    assert story.ran == ["card", "invoice", "ship", "ship"]
+
+
+@pytest.mark.parametrize("snoozes", [False, True])
+def test_each_failed_branch_of_a_pool_runs_again(story: Story, snoozes: bool) -> None:
+    def work(_: None) -> None:
+        job = current_attempt()
+        with ThreadPoolExecutor(1) as pool:
+            futures = [pool.submit(job.step, it, story.fails_once) for it in "ab"]
+            pool.submit(job.step, "c", story.passes)
+        try:
+            for future in futures:
+                future.result()
+        except StepError:
+            if snoozes:
+                job.snooze(1)
+            raise
+
+    assert (story.run(work).state, story.ran) == ("done", [*"abcab"])
+
+
+REJECTION = RejectError("NO", "Never.")
+HOLD = RetryableError("BUSY", "Later.", hold_key_seconds=1)
+
+
+@pytest.mark.parametrize(
+    ("errors", "state", "attempts"),
+    [
+        ([REJECTION], "dead", 1),
+        ([REJECTION, REJECTION], "dead", 1),
+        ([REJECTION, ConnectionError()], "dead", 3),
+        ([HOLD], "ready", 10),
+        ([RetryableError("DOWN", "Later."), HOLD], "ready", 10),
+    ],
+)
+def test_the_original_errors_in_a_task_group_decide(
+    story: Story, errors: list[Exception], state: str, attempts: int
+) -> None:
+    async def bad(key: str) -> None:
+        await asyncio.sleep(0)
+        raise errors[int(key[-1])].with_traceback(None)
+
+    async def work(_: None) -> None:
+        async with asyncio.TaskGroup() as group:
+            for index in range(len(errors)):
+                group.create_task(current_attempt().step_async(str(index), bad))
+
+    item = story.run(work)
+    assert (item.state, item.attempts) == (state, attempts)
+
+
+@pytest.mark.parametrize(
+    ("own", "code"),
+    [
+        ("card_declined", "card_declined"),
+        (402, "402"),
+        ("x" * 65, "x" * 64),
+        *((it, "CardError") for it in ("", True, lambda _: "method", property(lambda _: 1 / 0))),
+    ],
+)
+def test_a_step_error_has_the_own_code_of_its_exception(own: object, code: str) -> None:
+    class CardError(Exception):
+        code = own
+
+    assert step_error_of("charge", CardError()).code == code

@@ -233,7 +233,7 @@ def test_sleeps_wait_for_running_steps_and_the_earliest_counts(
     for _ in range(2):
         wire.next_command()
         wire.emit(saved={"delivery": 1})
-    eventually(lambda: len(steps._wakes_epoch_ms) == 2)
+    eventually(lambda: len(steps._waits) == 2)
     may_end.set()
     assert wire.settlement() == sleep_of(60_000)
     assert wire.names() == {"long", "slow", "short"}

@@ -180,8 +180,10 @@ class Attempt:
         """Sleeps like `sleep`."""
         await self._run_async(self._own_steps().sleep(name, when))
 
-    def snooze(self, seconds: float) -> NoReturn:
+    def snooze(self, when: float | datetime) -> NoReturn:
         """Gives the item back for up to 7 days, after which the function runs from its beginning.
+
+        It takes a number of seconds, or a `datetime` with tzinfo.
 
         It waits for the running steps, and always raises `Interrupted`. It counts no attempt and
         saves nothing, so a job can poll any number of times. The poll stands outside of a step.
@@ -193,11 +195,11 @@ class Attempt:
                 spillway.current_attempt().snooze(30)
         ```
         """
-        self._run(self._own_steps().snooze(seconds))
+        self._run(self._own_steps().snooze(when))
 
-    async def snooze_async(self, seconds: float) -> NoReturn:
+    async def snooze_async(self, when: float | datetime) -> NoReturn:
         """Gives the item back like `snooze`."""
-        await self._run_async(self._own_steps().snooze(seconds))
+        await self._run_async(self._own_steps().snooze(when))
 
     def batch(
         self,

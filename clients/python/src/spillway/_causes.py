@@ -7,6 +7,7 @@ import dis
 import errno
 import inspect
 import traceback
+from enum import Enum
 from types import FrameType
 
 _MAX_ERRORS = 8
@@ -54,6 +55,15 @@ def explicit_causes(error: BaseException) -> list[BaseException]:
     return found
 
 
+def leaves_of(error: BaseException) -> list[BaseException]:
+    """Returns the members of a group and of the groups in it, or else the exception itself."""
+    found = [error]
+    for it in found:
+        if isinstance(it, BaseExceptionGroup):
+            found.extend(it.exceptions)
+    return [it for it in found if not isinstance(it, BaseExceptionGroup)]
+
+
 def is_propagating(error: BaseException, may_read_futures: bool) -> bool:
     """Returns whether an exception is on its way up in another branch than the caller's.
 
@@ -84,6 +94,16 @@ def code_of(chain: list[BaseException]) -> str:
             return errno.errorcode[number]
     specific = (it for it in chain if type(it) not in (Exception, ExceptionGroup))
     return type(next(specific, chain[0])).__name__
+
+
+def own_code_of(error: BaseException) -> str:
+    """Returns the attribute `code` if it is a string or an integer. Otherwise it is empty."""
+    try:
+        code = getattr(error, "code", None)
+        code = code.value if isinstance(code, Enum) else code
+        return str(code) if isinstance(code, str | int) and not isinstance(code, bool) else ""
+    except Exception:
+        return ""
 
 
 def stack_of(error: BaseException) -> str:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from numbers import Integral, Real
 from typing import Any, cast
 
-from spillway._causes import chain_of, code_of, stack_of
+from spillway._causes import chain_of, code_of, leaves_of, own_code_of, stack_of
 from spillway._contract import encode_json
 from spillway.app.v1 import work_pb2 as pb
 
@@ -185,7 +185,7 @@ class StepError(_CodedError):
     Attributes:
         step: The name of the step or batch.
         name: The class of the original exception, such as `TimeoutError`.
-        code: The code that the queue would get for it, such as that of a `RejectError`.
+        code: Its own string or integer `code` as text, or else the code that the queue would get.
         message: The first 256 bytes of its message.
     """
 
@@ -261,12 +261,23 @@ def stands_for(error: BaseException, *classes: type[Exception]) -> bool:
     return isinstance(error, classes)
 
 
+def deciding_error(error: BaseException) -> BaseException:
+    """Returns the member that speaks for a whole group, or else the exception itself."""
+    leaves = [it for it in leaves_of(error) if not isinstance(it, Interrupted)] or [error]
+    if len(leaves) == 1 or all(stands_for(it, RejectError) for it in leaves):
+        return leaves[0]
+    retryable = [it for it in leaves if isinstance(it, RetryableError)]
+    if len(retryable) == len(leaves):
+        return max(retryable, key=lambda it: (it.hold_key_ms or 0, it.delay_ms or 0))
+    return error
+
+
 def step_error_of(step: str, original: Exception) -> StepError:
     """Keeps what a checkpoint can store. A note has the original traceback, for logs."""
     code, message = _code_and_message(original)
     start = message.encode()[:_MAX_STEP_MESSAGE_BYTES].decode(errors="ignore")
     name = original.name if isinstance(original, StepError) else cut(type(original).__name__, 64)
-    error = StepError(step, name, code, start)
+    error = StepError(step, name, cut(own_code_of(original), 64) or code, start)
     error.add_note(stack_of(original))
     return error
 
@@ -302,7 +313,7 @@ def encode_error(error: BaseException) -> pb.ApplicationError:
     return pb.ApplicationError(
         code=code,
         message=cut(message, 4096 - len((causes + note).encode("utf-16-le")) // 2) + note + causes,
-        retryable=not isinstance(error, RejectError),
+        retryable=not stands_for(error, RejectError),
         details="" if note else details.decode(),
         stack=stack_of(error),
     )

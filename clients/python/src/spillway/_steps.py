@@ -1,8 +1,7 @@
 """The steps, sleeps and cursor of one attempt. _parent.py adds the batches.
 
-The checkpoint is JSON in UTF-8, which the TypeScript client writes too, and the console reads:
-`{"cursor"?: JSON, "steps": [entry, ...]}`, with the entries in the order of their first save. Each
-attempt runs the function from its beginning, and finds the entries by their names.
+Each attempt runs the function from its beginning, and finds the entries of the checkpoint by their
+names.
 
 One save is in flight at a time, and all changes that come meanwhile share the next. A call returns
 only when the queue has its change.
@@ -20,12 +19,19 @@ A step that fails raises `StepError`. Its failure is *pending* in its scope, whi
 or the step around it:
 
 - If the error leaves the scope, the original error replaces it, and a retry runs the step again.
-- A further call in the scope, or a suspension, first waits one turn, in which the error can end
-  the scope. Otherwise it saves the failure, which is then *final*: later attempts get the same
-  error. If that ends the function, the item is dead, and `endedRun` lets a redrive forget it.
+- A further call in the scope first waits one turn, in which the error can end the scope. Otherwise
+  it saves the failure, which is then *final*: later attempts get the same error. If that ends the
+  function, the item is dead, and `endedRun` lets a redrive forget it. A failure of an earlier `run`
+  that ends the function is forgotten at once, and the function begins again.
 - No turn is long enough for a thread pool, which holds the error back until its other branches
-  have ended. So a failure whose error is still propagating is saved, but stays pending. If the
-  scope then fails, the entry is taken back, and the error even overrides a sleep beside it.
+  have ended. A call meanwhile saves the failure with `wasPropagating`. The call may still be a
+  reaction, so the failure is forgotten only if its own error ends the scope or causes a snooze.
+- A suspension saves the failure with `isProvisional`, and the calls that were already made in
+  `putOff`. No call has reacted, so any error of the function and any snooze forgets the failure.
+
+A failure with one of these two flags stays pending, also when it is replayed, and its error
+overrides a sleep beside it. Only a *new* call makes it final: a `save`, or a name that neither has
+an entry nor was put off.
 """
 
 import asyncio
@@ -34,9 +40,10 @@ import inspect
 import json
 import math
 import re
+import sys
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
@@ -44,9 +51,10 @@ from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
 from numbers import Real
-from typing import Any, NoReturn, Protocol, TypeVar
+from typing import Any, Literal, NoReturn, Protocol, TypeVar
 
 from spillway._causes import explicit_causes, is_propagating
+from spillway._checkpoint import FAILURE_FIELDS, Checkpoint, read_checkpoint, sort_of
 from spillway._contract import encode_json
 from spillway._errors import (
     SURROGATE,
@@ -56,6 +64,7 @@ from spillway._errors import (
     StepError,
     check_option,
     cut,
+    deciding_error,
     stands_for,
     step_error_of,
 )
@@ -74,7 +83,6 @@ _LINGER_SECONDS = 0.05
 """Another branch gets this long to start, or to raise its error. It is the turn of a thread."""
 _TURN_ITERATIONS = 32
 """The turn of a task. An error needs up to 4 iterations of the loop to pass a `TaskGroup`."""
-_FAILURE_FIELDS = ("name", "code", "message")
 _FAILED = "The function has failed."
 _REMEDY = (
     " (The function went on after this step had failed, so the failure was saved, and no retry "
@@ -82,6 +90,8 @@ _REMEDY = (
 )
 
 _T = TypeVar("_T")
+_Flag = Literal["isProvisional", "wasPropagating"]
+_FLAGS: tuple[_Flag, ...] = ("isProvisional", "wasPropagating")
 _current_scope: ContextVar["Scope | None"] = ContextVar("spillway.scope", default=None)
 
 
@@ -110,6 +120,10 @@ class WaitUntil(BaseException):
 class _Snooze(WaitUntil):
     """Saves no failure, so that a failed step is tried again after it."""
 
+    def __init__(self, epoch_ms: float, handled: BaseException | None) -> None:
+        super().__init__(epoch_ms)
+        self.causes = [] if handled is None else _step_errors_in(handled)
+
 
 @dataclass(eq=False)
 class Scope:
@@ -121,6 +135,9 @@ class Scope:
     is_step: bool = False
     has_failed: bool = False
     thread_id: int = 0
+
+    def is_own_thread(self) -> bool:
+        return self.thread_id == threading.get_ident()
 
     def __enter__(self) -> None:
         self._outer, self.thread_id = _current_scope.get(), threading.get_ident()
@@ -140,8 +157,12 @@ class Scope:
 @dataclass
 class _PendingFailure:
     original: Exception
+    """For a replayed failure, this is the `StepError` itself."""
     scope: Scope
-    is_saved: bool = False
+    duration_ms: int = 0
+    flag: _Flag | None = None
+    """Is None until the failure is saved."""
+    has_had_turn: bool = False
 
 
 class Steps:
@@ -154,9 +175,7 @@ class Steps:
         self.host, self.item = host, item
         self.is_saving = False
         self.mistake: SpillwayError | None = None
-        # The entries and the cursor are JSON text, so that the program cannot change them.
-        self._entries: dict[str, bytes] = {}
-        self._cursor: bytes | None = None
+        self._checkpoint, self._run = Checkpoint(), item.run or 1
         self._used_names: set[str] = set()
         self._unsent: bytes | None = None
         self._last_change = self._sent_change = self._answered_change = self._failure_change = 0
@@ -165,10 +184,11 @@ class Steps:
         self._running_names: list[str] = []
         self._pending: dict[StepError, _PendingFailure] = {}
         self._final: set[StepError] = set()
+        self._of_earlier_runs: set[StepError] = set()
         # The errors of steps that have ended the function or its middleware.
         self._escaped: list[StepError] = []
         self._active_count = 0
-        self._wakes_epoch_ms: list[float] = []
+        self._waits: list[WaitUntil] = []
         self._has_worked = self._is_stopped = False
         self._changed: Future[None] | None = None
         # The reason why no call goes on, and the settlement or the time at which the item wakes.
@@ -176,14 +196,11 @@ class Steps:
         self._ending: pb.Settle | float | None = None
         if item.HasField("checkpoint"):
             try:
-                self._cursor, self._entries = _read_checkpoint(item.checkpoint)
+                self._checkpoint = read_checkpoint(item.checkpoint, self._run)
             except Exception:
                 self._reject("The checkpoint was not written by steps. Redrive it with restart.")
-        self._run = item.run or 1
-        for name in list(self._entries):
-            if self._failure_of(name).get("endedRun", self._run) != self._run:
-                self._set_failure(name, {})
-        self.is_last_attempt = item.is_last_attempt or self._has_saved_last_attempt()
+        self._continues_last_attempt = self._has_saved_last_attempt()
+        self.is_last_attempt = item.is_last_attempt or self._continues_last_attempt
 
     def is_over(self) -> bool:
         """Returns whether the function's result or error is ignored."""
@@ -214,7 +231,7 @@ class Steps:
                 self._escaped += causes
             escaped = [it for it in causes if it in self._pending]
             if escaped or self._ending is None:
-                self._drop_failures({*escaped, *self._pending_in(scope)})
+                self._drop_failures(scope, escaped)
             return original
 
     def amend(self, error: BaseException, settle: pb.Settle) -> pb.Settle:
@@ -222,16 +239,22 @@ class Steps:
         sent = settle.reject if settle.HasField("reject") else settle.fail.error
         causes = _step_errors_in(error)
         with self.host.lock:
+            if earlier := self._of_earlier_runs.intersection(causes):
+                self._forget(it.step for it in earlier)
+                return pb.Settle(sleep=pb.Sleep(delay_ms=0))
             if step := next((it.step for it in self._escaped if it.step in self._used_names), None):
                 sent.step = step
             if not causes or not self._final.issuperset(causes):
-                if self._has_saved_last_attempt() and not settle.fail.HasField("hold_key_ms"):
+                is_last = self._continues_last_attempt or self._has_saved_last_attempt()
+                if is_last and not settle.fail.HasField("hold_key_ms"):
                     sent.retryable = False
                 return settle
             self._mark_ended(set(causes))
             self._send_change("the failure of a step")
-            was_last = all(self._failure_of(it.step).get("wasLastAttempt") for it in causes)
-        if not (was_last or stands_for(error, RejectError)):
+            was_last = all(
+                self._checkpoint.failure_of(it.step).get("wasLastAttempt") for it in causes
+            )
+        if not (was_last or stands_for(deciding_error(error), RejectError)):
             sent.message = cut(sent.message, 4096 - len(_REMEDY)) + _REMEDY
         sent.retryable = False
         return pb.Settle(reject=sent)
@@ -239,14 +262,14 @@ class Steps:
     def cursor(self) -> Any:
         if isinstance(self._ending, pb.Settle) and self._ending.HasField("reject"):
             raise Interrupted(self._reason)
-        return None if self._cursor is None else json.loads(self._cursor)
+        return None if self._checkpoint.cursor is None else json.loads(self._checkpoint.cursor)
 
     def save(self, cursor: object) -> Flow[None]:
         text = None if cursor is None else self.encode("The cursor", cursor)
-        yield from self._save_failures()
+        yield from self._save_failures(is_new_call=True)
         with self.host.lock:
             self._raise_if_over()
-            self._cursor = text
+            self._checkpoint.cursor = text
         yield from self._commit("the cursor")
         self.begin_work()
 
@@ -258,9 +281,9 @@ class Steps:
             self._has_worked, began_epoch_ms = True, self.host.now_epoch_ms()
             with self._running(name):
                 result = yield from self.guard(name, self.enclose(function, self.key_of(name)))
-            entry = {"name": name, "durationMs": max(0, self.host.now_epoch_ms() - began_epoch_ms)}
+            entry = {"name": name, "durationMs": self._ms_since(began_epoch_ms)}
             yield from self.put(entry | ({} if result is None else {"result": result}))
-            entry = json.loads(self._entries[name])
+            entry = json.loads(self._checkpoint.entries[name])
         return entry.get("result")
 
     def sleep(self, name: str, when: float | datetime) -> Flow[None]:
@@ -271,40 +294,37 @@ class Steps:
         if entry["untilEpochMs"] > self.host.now_epoch_ms():
             raise WaitUntil(entry["untilEpochMs"])
 
-    def snooze(self, seconds: float) -> Flow[NoReturn]:
+    def snooze(self, when: float | datetime) -> Flow[NoReturn]:
         if self._scope().is_step:
             raise self.reject("A snooze is inside a step or a source. Move it outside.")
-        until_epoch_ms = self._end_of("A snooze", seconds, _MAX_DELAY_DAYS)
+        until_epoch_ms = self._end_of("A snooze", when, _MAX_DELAY_DAYS)
         self._has_worked = True
         if self._pending:
             yield _turn()
-        raise _Snooze(until_epoch_ms)
+        raise _Snooze(until_epoch_ms, sys.exception())
 
     def call(self, flow: Flow[_T]) -> Flow[_T]:
         """Runs one call of the program. If that raises `WaitUntil`, it gives the item back."""
         with self._active():
             try:
                 return (yield from flow)
-            except WaitUntil as wait:
-                self._wakes_epoch_ms.append(epoch_ms := wait.epoch_ms)
-                is_snooze = isinstance(wait, _Snooze)
+            except WaitUntil as raised:
+                self._waits.append(wait := raised)
         try:
             while True:
                 yield from self._until(lambda: self._active_count == 0)
                 yield self._pause()
-                if not is_snooze:
-                    with suppress(WaitUntil):  # Without room, the failed step runs again.
-                        yield from self._save_failures()
+                with self.host.lock:
+                    pending = self._pending_in(self._scope())
+                yield from self._give_turn(pending.values())
                 with self.host.lock:
                     self._raise_if_abandoned()
                     pending = self._pending_in(self._scope())
-                    are_saved = all(it.is_saved for it in pending.values())
-                    if self._active_count == 0 and (are_saved or is_snooze):
-                        if is_snooze:
-                            self._drop_failures(set(pending))
-                        raise self._end("The item sleeps.", min(self._wakes_epoch_ms))
+                    if self._active_count == 0 and all(it.has_had_turn for it in pending.values()):
+                        raise self._suspend()
         finally:
-            self._wakes_epoch_ms.remove(epoch_ms)  # The program may have cancelled this task.
+            with self.host.lock:
+                self._waits.remove(wait)  # The program may have cancelled this task.
 
     def open(self, given: str, sort: str) -> Flow[tuple[str, dict[str, Any] | None]]:
         """Takes a name for this attempt. Returns it and its entry, or raises its saved failure."""
@@ -314,20 +334,19 @@ class Steps:
             raise self.reject(f"The name of a {sort} is {cut(repr(given), 80)}. {rule}.")
         if sort != "step" and self._scope().is_step:
             raise self.reject(f'The {sort} "{name}" is inside a step or a source. Move it outside.')
-        yield from self._save_failures()
+        yield from self._save_failures(is_new_call=self._checkpoint.is_new(name))
         with self.host.lock:
             self._raise_if_over()
             if name in self._used_names:
                 raise self._reject(f'The name "{name}" is used twice. Give each step its own.')
             self._used_names.add(name)
-            if name not in self._entries:
+            if name not in self._checkpoint.entries:
                 return name, None
-            entry: dict[str, Any] = json.loads(self._entries[name])
+            entry: dict[str, Any] = json.loads(self._checkpoint.entries[name])
             if (saved := sort_of(entry)) != sort:
                 raise self._reject(f'The {sort} "{name}" was saved as a {saved}. Use another name.')
             if failure := entry.get("failure"):
-                self._final.add(error := StepError(name, *(failure[it] for it in _FAILURE_FIELDS)))
-                raise error
+                raise self._replay(name, failure)
             return name, entry
 
     def key_of(self, name: str) -> str:
@@ -345,14 +364,15 @@ class Steps:
 
     def guard(self, name: str, work: Flow[_T]) -> Flow[_T]:
         """Does the work of a step or a batch, and makes its error a pending failure."""
+        began_epoch_ms = self.host.now_epoch_ms()
         try:
             return (yield from work)
         except Exception as cause:
             original = cause
-        error = step_error_of(name, original)
+        duration_ms, error = self._ms_since(began_epoch_ms), step_error_of(name, original)
         with self.host.lock:
             self._raise_if_abandoned()
-            self._pending[error] = _PendingFailure(original, self._scope())
+            self._pending[error] = _PendingFailure(original, self._scope(), duration_ms)
         raise error
 
     def enclose(self, function: Callable[[Any], Any], argument: object) -> Flow[Any]:
@@ -378,7 +398,7 @@ class Steps:
         text = self.encode(f"The result of {subject}", entry)
         with self.host.lock:
             self._raise_if_over()
-            self._entries[entry["name"]] = text
+            self._checkpoint.entries[entry["name"]] = text
         yield from self._commit(subject)
 
     def encode(self, subject: str, value: object) -> bytes:
@@ -438,6 +458,9 @@ class Steps:
             )
         return now_epoch_ms + math.ceil(max(0, left_ms))
 
+    def _ms_since(self, epoch_ms: int) -> int:
+        return max(0, self.host.now_epoch_ms() - epoch_ms)
+
     def _scope(self) -> Scope:
         """Returns the caller's scope. A thread without the context belongs to the function."""
         scope = _current_scope.get()
@@ -451,47 +474,102 @@ class Steps:
             if it.scope is scope or not (it.scope.is_step or scope.is_step)
         }
 
-    def _save_failures(self) -> Flow[None]:
-        """Comes before the caller goes on. Returns when the queue has its scope's failures."""
-        scope, waited_for = self._scope(), set[StepError]()
-        is_own_thread = scope.thread_id == threading.get_ident()
+    def _replay(self, name: str, failure: dict[str, Any]) -> StepError:
+        error = StepError(name, *(failure[it] for it in FAILURE_FIELDS))
+        if flag := next((it for it in _FLAGS if failure.get(it)), None):
+            self._pending[error] = _PendingFailure(error, self._scope(), flag=flag)
+        else:
+            self._final.add(error)
+        if failure.get("run", 1) != self._run:
+            self._of_earlier_runs.add(error)
+        return error
+
+    def _give_turn(self, failures: Iterable[_PendingFailure]) -> Flow[None]:
+        """Gives the errors the time to end their scope."""
+        if waiting := [it for it in failures if not it.has_had_turn]:
+            # A scope cannot end while its own thread waits here.
+            yield _turn(0 if self._scope().is_own_thread() else _LINGER_SECONDS)
+            for it in waiting:
+                it.has_had_turn = True
+
+    def _save_failures(self, *, is_new_call: bool) -> Flow[None]:
+        """Comes before a call goes on. Returns when the queue has its scope's failures."""
+        scope = self._scope()
         while True:
             with self.host.lock:
                 self._raise_if_abandoned()
                 pending = self._pending_in(scope)
-                unsaved = {error for error, it in pending.items() if not it.is_saved}
-                if unsaved <= waited_for:
-                    for error in pending:
-                        self._record(error, is_final=not is_propagating(error, is_own_thread))
-                    if unsaved:
-                        self._failure_change = self._send_change("the failure of a step")
+                due = {error: it for error, it in pending.items() if is_new_call or not it.flag}
+                if all(it.has_had_turn for it in due.values()):
+                    self._record_before_call(due)
                     break
-            waited_for = unsaved
-            # A scope cannot end while its own thread waits here.
-            yield _turn(0 if is_own_thread else _LINGER_SECONDS)
+            yield from self._give_turn(due.values())
         yield from self._until_saved(self._failure_change)
         self._raise_if_abandoned()
 
-    def _record(self, error: StepError, *, is_final: bool) -> None:
-        if not self._pending[error].is_saved:
-            self._pending[error].is_saved = True
-            failure = {it: getattr(error, it) for it in _FAILURE_FIELDS}
-            self._set_failure(
-                error.step, failure | ({"wasLastAttempt": True} if self.is_last_attempt else {})
-            )
-        if is_final:
+    def _record_before_call(self, failures: dict[StepError, _PendingFailure]) -> None:
+        has_changed = False
+        for error, it in failures.items():
+            is_final = not is_propagating(error, self._scope().is_own_thread())
+            if is_final or it.flag != "wasPropagating":
+                self._record(error, None if is_final else "wasPropagating")
+                has_changed = True
+        if has_changed:
+            self._failure_change = self._send_change("the failure of a step")
+
+    def _suspend(self) -> Interrupted:
+        """Ends the attempt. Its settlement waits for the save, without which a step runs again."""
+        if snoozes := [it for it in self._waits if isinstance(it, _Snooze)]:
+            self._drop_failures(self._scope(), [error for it in snoozes for error in it.causes])
+        elif pending := self._pending_in(self._scope()):
+            before = self._checkpoint.encode()
+            for error, it in pending.items():
+                if it.flag is None:
+                    self._record(error, "isProvisional")
+            if self._checkpoint.failed_with("isProvisional"):
+                self._checkpoint.put_off |= self._used_names.difference(self._checkpoint.entries)
+            if self._checkpoint.encode() != before:
+                self._has_worked = True
+                self._send_change("the failure of a step")
+        return self._end("The item sleeps.", min(it.epoch_ms for it in self._waits))
+
+    def _record(self, error: StepError, flag: _Flag | None) -> None:
+        """Writes a pending failure into the checkpoint. Without a flag it is final."""
+        pending = self._pending[error]
+        failure = {it: getattr(error, it) for it in FAILURE_FIELDS}
+        if pending.flag:
+            failure = self._checkpoint.failure_of(error.step)
+            del failure[pending.flag]
+        elif self._run > 1:
+            failure["run"] = self._run
+        if self.is_last_attempt:
+            failure["wasLastAttempt"] = True
+        if flag:
+            failure[flag], pending.flag = True, flag
+        else:
             del self._pending[error]
             self._final.add(error)
+        self._checkpoint.set_failure(error.step, failure, pending.duration_ms)
 
     def _mark_ended(self, errors: set[StepError]) -> None:
         for error in errors:
-            self._set_failure(error.step, self._failure_of(error.step) | {"endedRun": self._run})
+            failure = self._checkpoint.failure_of(error.step)
+            self._checkpoint.set_failure(error.step, failure | {"endedRun": self._run})
 
-    def _drop_failures(self, errors: set[StepError]) -> None:
-        """Lets the steps of these pending failures run again in the next attempt."""
-        if saved := [it for it in errors if self._pending.pop(it).is_saved]:
-            for error in saved:
-                self._set_failure(error.step, {})
+    def _drop_failures(self, scope: Scope, causes: list[StepError]) -> None:
+        """A scope fails or snoozes because of these errors. Lets its failed steps run again."""
+        names = {it.step for it in causes if self._pending.pop(it, None)}
+        for error in self._pending_in(scope):
+            del self._pending[error]
+        if not scope.is_step:
+            names.update(self._checkpoint.failed_with("isProvisional"))
+            self._checkpoint.put_off.clear()
+        self._forget(names)
+
+    def _forget(self, names: Iterable[str]) -> None:
+        if saved := [it for it in names if self._checkpoint.failure_of(it)]:
+            for name in saved:
+                self._checkpoint.forget_failure(name)
             self._send_change("the steps")
 
     def _original_of(self, error: BaseException) -> BaseException:
@@ -505,21 +583,7 @@ class Steps:
 
     def _has_saved_last_attempt(self) -> bool:
         """Such a save is no progress that could renew the attempts."""
-        return any(self._failure_of(it).get("wasLastAttempt") for it in self._entries)
-
-    def _failure_of(self, name: str) -> dict[str, Any]:
-        failure: dict[str, Any] = json.loads(self._entries.get(name, "{}")).get("failure", {})
-        return failure
-
-    def _set_failure(self, name: str, failure: dict[str, Any]) -> None:
-        """An empty failure removes the entry of a step. A batch keeps its pages."""
-        entry = json.loads(self._entries.get(name, "{}")) | {"name": name, "failure": failure}
-        if not failure:
-            del entry["failure"]
-        if failure or "batch" in entry:
-            self._entries[name] = encode_json(entry)
-        else:
-            self._entries.pop(name, None)
+        return bool(self._checkpoint.failed_with("wasLastAttempt"))
 
     def _commit(self, subject: str) -> Flow[None]:
         with self.host.lock:
@@ -538,8 +602,7 @@ class Steps:
 
     def _send_change(self, subject: str) -> int:
         """Begins to save the checkpoint, and returns the number of this change."""
-        head = b"" if self._cursor is None else b'"cursor":%b,' % self._cursor
-        checkpoint = b'{%b"steps":[%b]}' % (head, b",".join(self._entries.values()))
+        checkpoint = self._checkpoint.encode()
         self._last_change += 1
         if len(checkpoint) > _MAX_CHECKPOINT_BYTES:
             self._reject(
@@ -592,7 +655,7 @@ class Steps:
     def _pause(self) -> Wait:
         """A saved entry that this attempt has not reached shows that there is another branch."""
         with self.host.lock:
-            lingers = self._pending or not self._used_names.issuperset(self._entries)
+            lingers = self._pending or not self._used_names.issuperset(self._checkpoint.entries)
         seconds = _LINGER_SECONDS if lingers else 0
         return Wait(lambda: time.sleep(seconds), lambda: asyncio.sleep(seconds))
 
@@ -638,11 +701,6 @@ class Steps:
         return Interrupted(self._reason)
 
 
-def sort_of(entry: dict[str, Any]) -> str:
-    """Returns `step`, `sleep` or `batch`."""
-    return "batch" if "batch" in entry else "sleep" if "untilEpochMs" in entry else "step"
-
-
 def _turn(thread_seconds: float = 0) -> Wait:
     async def iterate() -> None:
         for _ in range(_TURN_ITERATIONS):
@@ -653,25 +711,3 @@ def _turn(thread_seconds: float = 0) -> Wait:
 
 def _step_errors_in(error: BaseException) -> list[StepError]:
     return [it for it in explicit_causes(error) if isinstance(it, StepError)]
-
-
-def _read_checkpoint(checkpoint: bytes) -> tuple[bytes | None, dict[str, bytes]]:
-    """Returns the cursor and the entries, or raises any exception."""
-    saved = json.loads(checkpoint.decode())
-    if not isinstance(saved["steps"], list) or not all(map(_is_entry, saved["steps"])):
-        raise ValueError
-    cursor = encode_json(saved["cursor"]) if "cursor" in saved else None
-    return cursor, {entry["name"]: encode_json(entry) for entry in saved["steps"]}
-
-
-def _is_entry(entry: Any) -> bool:
-    fields: list[tuple[object, Any]] = [
-        (entry["name"], str),
-        (entry.get("untilEpochMs", 0), int | float),
-    ]
-    if "failure" in entry:
-        fields += [(entry["failure"][name], str) for name in _FAILURE_FIELDS]
-    if "batch" in entry:
-        types = {"demand": str, "id": str, "pages": int, "movedEpochMs": int | float}
-        fields += [(entry["batch"][name], wanted) for name, wanted in types.items()]
-    return all(isinstance(value, wanted) for value, wanted in fields)

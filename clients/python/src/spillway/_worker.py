@@ -44,6 +44,7 @@ from spillway._errors import (
     SpillwayError,
     check_option,
     check_seconds,
+    deciding_error,
     encode_error,
     stands_for,
 )
@@ -416,9 +417,10 @@ class _WorkStream(Stream):
             self._sendable.notify()
             self._idle.notify()
 
-    def _settlement_of(self, attempt: Attempt, error: BaseException) -> pb.Settle:
+    def _settlement_of(self, attempt: Attempt, raised: BaseException) -> pb.Settle:
+        error = deciding_error(raised)
         sent = encode_error(error)
-        if isinstance(error, RejectError):
+        if stands_for(error, RejectError):
             settle = pb.Settle(reject=sent)
         elif isinstance(error, RetryableError):
             fail = pb.Fail(error=sent, delay_ms=error.delay_ms, hold_key_ms=error.hold_key_ms)
@@ -426,11 +428,11 @@ class _WorkStream(Stream):
         else:
             settle = pb.Settle(fail=pb.Fail(error=sent))
         if attempt._steps is not None:
-            settle = attempt._steps.amend(error, settle)
-        if not stands_for(error, RejectError, RetryableError):
+            settle = attempt._steps.amend(raised, settle)
+        if not (settle.HasField("sleep") or stands_for(error, RejectError, RetryableError)):
             message = "Attempt %d at item %s of the %s failed.%s"
             end = f" The item is dead: {settle.reject.message}" if settle.HasField("reject") else ""
-            log.error(message, attempt.number, attempt.ticket, self.title, end, exc_info=error)
+            log.error(message, attempt.number, attempt.ticket, self.title, end, exc_info=raised)
         return settle
 
     def _settle(self, attempt: Attempt, settle: pb.Settle) -> None:

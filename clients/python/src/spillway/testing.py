@@ -14,11 +14,11 @@ from datetime import UTC, datetime
 from typing import Any, Self, cast
 
 from spillway._attempt import Attempt
+from spillway._checkpoint import sort_of
 from spillway._demand import AsyncDemand, Demand, _Demand
-from spillway._errors import RejectError, SpillwayError, check_seconds, stands_for
+from spillway._errors import RejectError, SpillwayError, check_seconds, deciding_error, stands_for
 from spillway._flows import Flow, Wait, run, run_async
 from spillway._producer import Call, Entry, Producer
-from spillway._steps import sort_of
 from spillway._test_queue import AddedItem, Queues, await_in, block_on, unknown_error
 from spillway._worker import Worker, _WorkStream
 from spillway.app.v1 import work_pb2 as pb
@@ -218,6 +218,7 @@ class _Runner(_WorkStream):
 
     error: BaseException | None = None
     _crash: PlannedCrash | None = None
+    _settled: pb.Settle
 
     def begin(self, environment: Environment, item: AddedItem) -> Attempt:
         self._environment, self._item, add = environment, item, item._add
@@ -290,9 +291,11 @@ class _Runner(_WorkStream):
             try:
                 yield settle
             except BaseException as error:
-                is_unexpected = attempt._fail(error) and not stands_for(error, RejectError)
-                self.error = error if is_unexpected else None
+                is_rejection = stands_for(deciding_error(error), RejectError)
+                self.error = error if attempt._fail(error) and not is_rejection else None
                 raise
+        if self._settled.HasField("sleep"):
+            self.error = None  # A failure from before a redrive only restarts the function.
         if attempt._steps is not None:
             self.error = attempt._steps.mistake or self.error
 
