@@ -34,7 +34,7 @@ async function sidecar(clock = new FakeClock()) {
       headers,
       ...(method === "POST" && { payload }),
     });
-    return response.json<{ code?: string }>().code;
+    return response.statusCode === 204 ? undefined : response.json<{ code?: string }>().code;
   };
   return { token, call };
 }
