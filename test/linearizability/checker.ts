@@ -169,10 +169,13 @@ function withTimeouts(before: State, next: State, call: Operation, lifetime: Lif
   const after = (ms: number) => [call.startMs + ms, (call.endMs ?? Infinity) + ms] as const;
   const { hardExpiryMs = after(lifetime.maxAgeMs) } = before;
   const idleMs = after(next.aliveUntilMs === Infinity ? lifetime.ttlMs : Infinity);
+  // A touch may also be skipped because the absolute timeout lets it add less than a tenth.
+  const share = call.kind === "touch" ? touch.leastShare : 1;
+  const limitMs = call.startMs + share * (hardExpiryMs[0] - call.startMs);
   return {
     ...next,
     hardExpiryMs,
-    aliveUntilMs: Math.min(next.aliveUntilMs, idleMs[0], hardExpiryMs[0]),
+    aliveUntilMs: Math.min(next.aliveUntilMs, idleMs[0], limitMs),
     goneAfterMs: Math.min(next.goneAfterMs, idleMs[1], hardExpiryMs[1]),
   };
 }

@@ -33,6 +33,7 @@ export interface LedgerItem {
   started: boolean;
   untilMs: number;
   runtimeUntilMs: number;
+  progressUntilMs: number;
   failed: number;
   ended: boolean;
   /** How the latest delivery ended; empty while it is live. */
@@ -149,7 +150,7 @@ export class LeaseLedger implements Watcher {
       demand.queue.item(sequence)?.state === "expired";
     for (const { sequence } of outcomes.filter(byDeadline)) this.#ended(open, sequence);
     for (const item of [...book.live]) {
-      if (item.untilMs > nowMs && item.runtimeUntilMs > nowMs) continue;
+      if (Math.min(item.untilMs, item.runtimeUntilMs, item.progressUntilMs) > nowMs) continue;
       this.#lapse(open, item);
       const { sequence, delivery, holder } = item;
       for (const { link, holder: other } of book.links.values()) {
@@ -176,7 +177,7 @@ export class LeaseLedger implements Watcher {
   }
 
   #takeMessage(open: OpenTurn, link: BookLink, { kind }: ToDemand, at: Cause): void {
-    const { durationMs, maxRuntimeMs } = open.demand.options.lease;
+    const { durationMs, maxRuntimeMs, progressTimeoutMs = Infinity } = open.demand.options.lease;
     switch (kind.case) {
       case "hello":
         this.#takeHello(open, link, kind.value);
@@ -187,6 +188,7 @@ export class LeaseLedger implements Watcher {
           if (item === undefined || item.started) continue;
           item.started = true;
           item.runtimeUntilMs = open.nowMs + maxRuntimeMs;
+          item.progressUntilMs = open.nowMs + progressTimeoutMs;
         }
         return;
       case "renew":
@@ -194,6 +196,9 @@ export class LeaseLedger implements Watcher {
           const item = this.#held(open.book, link.holder, lease);
           if (item !== undefined) item.untilMs = open.nowMs + durationMs;
           else open.owed.push({ ...saidLease(link.link, lease), verb: undefined });
+          if (item?.started === true && kind.value.progress) {
+            item.progressUntilMs = open.nowMs + progressTimeoutMs;
+          }
         }
         return;
       case "leave":
@@ -288,6 +293,7 @@ export class LeaseLedger implements Watcher {
       started: false,
       untilMs: nowMs + demand.options.lease.durationMs,
       runtimeUntilMs: Infinity,
+      progressUntilMs: Infinity,
       failed: before?.failed ?? 0,
       ended: false,
       end: "",
