@@ -29,7 +29,7 @@ export type SavedStep = { readonly name: string } & (
 export interface SavedFailure {
   readonly code: string;
   readonly message: string;
-  /** It has made the item dead, so a redrive forgets it. Any other failure stays for good. */
+  /** It has made the item dead, so a redrive forgets it. */
   readonly hasEndedItem: boolean;
 }
 

@@ -20,6 +20,9 @@ import { type CapabilitySpec, contractMessage } from "./work-backend.ts";
 /** The result of an attempt. */
 export type Settlement = Settle["kind"];
 
+/** An attempt whose lease has ended is settled with this, unless it has a result. */
+export const abortedSettlement: Settlement = { case: "release", value: "The work was stopped." };
+
 /** After the grace period, the sidecar has this long to confirm the settlements. */
 const confirmMs = 30_000;
 
@@ -259,9 +262,7 @@ export class Worker {
     this.#isCreditDue = true;
     // The queue may still accept a late result. But an error may have been caused by the abort.
     const isCausedByAbort = attempt.isAborted && settlement.case !== "complete";
-    attempt.settle(
-      isCausedByAbort ? { case: "release", value: "The work was stopped." } : settlement,
-    );
+    attempt.settle(isCausedByAbort ? abortedSettlement : settlement);
     this.#inFlight.done();
   }
 

@@ -99,7 +99,7 @@ export function checkpointOfNextRun({ checkpoint }: Item, restarts: boolean): It
   return checkpoint && { ...checkpoint, earlierFailures: 0, hashBefore: undefined };
 }
 
-/** What an item in a final state retains of its checkpoint. */
+/** An item in a final state retains only the batches of its checkpoint. */
 export function finalCheckpoint({ checkpoint }: Item): Item["checkpoint"] {
   const data = checkpoint && onlyBatches(checkpoint.data);
   return data && { ...none, data };

@@ -1,4 +1,4 @@
-/** What a restart by `--watch` costs a job that has one attempt, with each kind of worker. */
+/** A restart by `--watch` costs no attempt, with any kind of worker. */
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";

@@ -10,7 +10,7 @@ export interface Newsletter {
   readonly fails?: boolean;
 }
 
-/** What an order does after a saved and a failed step. */
+/** An order goes on in one of these ways, after a saved and a failed step. */
 export type Order = "runs" | "sleeps" | "snoozes" | "dies";
 
 CML.Config.useSidecar(process.env["SPILLWAY_SOCKET"] ?? "");

@@ -27,7 +27,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { InterruptedError, type RejectError } from "../work-error.ts";
-import type { Attempt, Settlement } from "../worker.ts";
+import { abortedSettlement, type Attempt, type Settlement } from "../worker.ts";
 
 /** The attempt was stopped, by a mistake of the program or with this settlement. */
 export type Stop =
@@ -88,10 +88,7 @@ class CallPromise<Result> extends Promise<Result> {
   }
 }
 
-export const leaseEnded: Stop = {
-  type: "stopped",
-  settlement: { case: "release", value: "The work was stopped." },
-};
+export const leaseEnded: Stop = { type: "stopped", settlement: abortedSettlement };
 
 const currentScope = new AsyncLocalStorage<Scope>();
 

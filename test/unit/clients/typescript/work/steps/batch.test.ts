@@ -430,6 +430,11 @@ describe("one attempt of a parent", () => {
     ]);
   });
 
+  test("gives an array the same cursor as the Python client", async () => {
+    const { log } = await attempt({ responses: [record({})], source: Array(1_001).fill(7) });
+    expect(log[2]).toEqual([0, 1_000, "1000:d6ba49ddf63eda73"]);
+  });
+
   test("pages an array by bytes, and sends no page that exceeds a message", async () => {
     const requests = Array(12).fill("x".repeat(1_500_000));
     expect((await attempt({ responses: [record({})], source: requests })).log[2]).toEqual([

@@ -54,6 +54,9 @@ describe("a step", () => {
     await environment.advance(1);
     expect([(await status())?.state, keys.length]).toEqual(["done", names.length]);
     expect([...new Set(keys)].map((key) => new Headers({ key }).get("key"))).toEqual(keys);
+    // The Python client makes the same key.
+    const digest = "c50fcdecb40f588759f5f067d3327ee4fd23664b848313f425fdb78f2162c902";
+    expect(keys[0]?.split(".").at(-1)).toBe(`sha256-${digest}`);
     for (const key of keys) expect(key).toMatch(/^[ -~]{1,255}$/);
   });
 
