@@ -307,6 +307,9 @@ export function readItemBatch(from: WireReader, end: number): pb.ItemBatch {
 
 export function writeItemFilter(to: WireWriter, it: Init<pb.ItemFilter>): number {
   const end = to.size;
+  if (it.orderingKey !== undefined) to.string(82, it.orderingKey);
+  if (it.uniqueKey !== undefined) to.string(74, it.uniqueKey);
+  if (it.idempotencyKey !== undefined) to.string(66, it.idempotencyKey);
   for (let at = it.tickets?.length ?? 0; at-- > 0; ) to.string(58, it.tickets![at]!);
   if (it.olderThanMs !== undefined) to.double(49, it.olderThanMs);
   if (it.code !== undefined) to.string(42, it.code);
@@ -318,8 +321,8 @@ export function writeItemFilter(to: WireWriter, it: Init<pb.ItemFilter>): number
 }
 
 export function readItemFilter(from: WireReader, end: number): pb.ItemFilter {
-  from.count(7);
-  const it: pb.ItemFilter = { $typeName: "spillway.app.v1.ItemFilter", state: undefined, kind: undefined, batch: undefined, fairnessKey: undefined, code: undefined, olderThanMs: undefined, tickets: [] };
+  from.count(10);
+  const it: pb.ItemFilter = { $typeName: "spillway.app.v1.ItemFilter", state: undefined, kind: undefined, batch: undefined, fairnessKey: undefined, code: undefined, olderThanMs: undefined, tickets: [], idempotencyKey: undefined, uniqueKey: undefined, orderingKey: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.state = from.string(); break;
     case 18: it.kind = from.string(); break;
@@ -328,6 +331,9 @@ export function readItemFilter(from: WireReader, end: number): pb.ItemFilter {
     case 42: it.code = from.string(); break;
     case 49: it.olderThanMs = from.double(); break;
     case 58: it.tickets.push(from.string()); break;
+    case 66: it.idempotencyKey = from.string(); break;
+    case 74: it.uniqueKey = from.string(); break;
+    case 82: it.orderingKey = from.string(); break;
     default: from.skip(tag);
   }
   return it;

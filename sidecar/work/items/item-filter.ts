@@ -32,6 +32,9 @@ export interface ItemFilter {
   readonly kind?: string | undefined;
   readonly batch?: string | undefined;
   readonly fairnessKey?: string | undefined;
+  readonly idempotencyKey?: string | undefined;
+  readonly uniqueKey?: string | undefined;
+  readonly orderingKey?: string | undefined;
   readonly code?: string | undefined;
   readonly olderThanMs?: number | undefined;
   readonly tickets?: readonly string[] | undefined;
@@ -43,6 +46,9 @@ export function validateFilter(filter: ItemFilter): WorkRefusal | undefined {
     invalid(validateKind(kind || undefined)) ??
     (batch === undefined ? undefined : validateBatchId(batch)) ??
     validateString("fairnessKey", fairnessKey || undefined) ??
+    validateString("idempotencyKey", filter.idempotencyKey) ??
+    validateString("uniqueKey", filter.uniqueKey) ??
+    validateString("orderingKey", filter.orderingKey) ??
     validateString("code", code) ??
     validateNumber("olderThan in ms", Math.ceil(olderThanMs), 0, maxEpochMs) ??
     // An empty list would be no filter at all in a message.
@@ -62,11 +68,15 @@ export function candidatesOf(store: ItemStore, { tickets }: ItemFilter, after: n
 /** Tests all fields of a filter but its tickets. */
 export function matchesFilter(item: KnownItem, filter: ItemFilter, nowMs: number): boolean {
   const { state, kind, batch, fairnessKey, code, olderThanMs } = filter;
+  const { idempotencyKey, uniqueKey, orderingKey } = filter;
   return (
     (state === undefined || item.state === state) &&
     (kind === undefined || (item.kind ?? "") === kind) &&
     (batch === undefined || item.batch === batch) &&
     (fairnessKey === undefined || (item.fairnessKey ?? "") === fairnessKey) &&
+    (idempotencyKey === undefined || item.idempotencyKey === idempotencyKey) &&
+    (uniqueKey === undefined || item.uniqueKey === uniqueKey) &&
+    (orderingKey === undefined || item.orderingKey === orderingKey) &&
     (!olderThanMs ||
       (item instanceof Item ? failedAtMs(item) : item.atMs) <= nowMs - olderThanMs) &&
     (code === undefined || hasCode(failureOf(item), code))

@@ -51,11 +51,11 @@ export function readBulk(message: BulkMessage): WorkResult<Bulk> {
 }
 
 function readFilter(message: FilterMessage | undefined): WorkResult<ItemFilter> {
-  const { state: name, kind, batch, fairnessKey, code, olderThanMs, tickets = [] } = message ?? {};
+  if (message === undefined) return { ok: true, value: {} };
+  const { $typeName: _type, $unknown: _unknown, state: name, tickets, ...fields } = message;
   const state = itemStates.find((it) => it === name);
   if (name !== undefined && state === undefined) return notOneOf("state", name, itemStates);
-  const named = tickets.length > 0 ? tickets : undefined;
-  const filter = { state, kind, batch, fairnessKey, code, olderThanMs, tickets: named };
+  const filter = { ...fields, state, tickets: tickets.length > 0 ? tickets : undefined };
   return refusalIf(validateFilter(filter)) ?? { ok: true, value: filter };
 }
 

@@ -194,7 +194,7 @@ class ItemBatch(_message.Message):
     def __init__(self, name: _Optional[str] = ..., demand: _Optional[str] = ..., id: _Optional[str] = ...) -> None: ...
 
 class ItemFilter(_message.Message):
-    __slots__ = ("state", "kind", "batch", "fairness_key", "code", "older_than_ms", "tickets")
+    __slots__ = ("state", "kind", "batch", "fairness_key", "code", "older_than_ms", "tickets", "idempotency_key", "unique_key", "ordering_key")
     STATE_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     BATCH_FIELD_NUMBER: _ClassVar[int]
@@ -202,6 +202,9 @@ class ItemFilter(_message.Message):
     CODE_FIELD_NUMBER: _ClassVar[int]
     OLDER_THAN_MS_FIELD_NUMBER: _ClassVar[int]
     TICKETS_FIELD_NUMBER: _ClassVar[int]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    UNIQUE_KEY_FIELD_NUMBER: _ClassVar[int]
+    ORDERING_KEY_FIELD_NUMBER: _ClassVar[int]
     state: str
     kind: str
     batch: str
@@ -209,7 +212,10 @@ class ItemFilter(_message.Message):
     code: str
     older_than_ms: float
     tickets: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, state: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., fairness_key: _Optional[str] = ..., code: _Optional[str] = ..., older_than_ms: _Optional[float] = ..., tickets: _Optional[_Iterable[str]] = ...) -> None: ...
+    idempotency_key: str
+    unique_key: str
+    ordering_key: str
+    def __init__(self, state: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., fairness_key: _Optional[str] = ..., code: _Optional[str] = ..., older_than_ms: _Optional[float] = ..., tickets: _Optional[_Iterable[str]] = ..., idempotency_key: _Optional[str] = ..., unique_key: _Optional[str] = ..., ordering_key: _Optional[str] = ...) -> None: ...
 
 class ListItems(_message.Message):
     __slots__ = ("filter", "limit", "cursor")
