@@ -1,9 +1,10 @@
 /**
- * Runs the `QueuePod` of one Demand. It supplies the time, connects the pod to its authority, its
- * disk, other pods and workers, and returns replies to their callers. replication/queue-pod.ts
- * explains the protocol.
+ * Runs the pod of one Demand's store (store.ts). It supplies the time, connects the pod to its
+ * authority, other pods and workers, and returns replies to their callers.
  */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { nextCronEpochMs } from "../../../runtime/calendar.ts";
+import { compareContracts } from "../../contract/contract-difference.ts";
 import type { BatchEngine, BatchPump } from "../../../runtime/engine/batch-pump.ts";
 import type { DemandReport, ReplicationReport } from "../../reports/demand-report.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
@@ -12,40 +13,32 @@ import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.
 import type { Refusal, Result } from "../../refusals/refusal.ts";
 import type { ChannelHandler, ChannelId } from "../../peers/channels.ts";
 import { AddedOutcomes } from "./added-outcomes.ts";
-import type { NodeContract } from "./contracts.ts";
+import { type NodeContract, validatePayload } from "./contracts.ts";
 import { EarlierTotals } from "./earlier-totals.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
-import type { Bulk, BulkSlice, DemandReply, WorkPeer } from "../queue/demand-events.ts";
+import type { DemandReply, WorkPeer } from "../queue/demand-events.ts";
 import { type DemandOptions, isOneQueue } from "../items/demand-options.ts";
-import type { DemandQueue } from "../queue/demand-queue.ts";
+import { DemandQueue } from "../queue/demand-queue.ts";
 import type { ItemInfo, SystemCode } from "../core/item.ts";
-import type { FailureGroup } from "../items/failure-counts.ts";
-import { noItems } from "../items/kinds.ts";
 import { QueueHistory } from "../items/queue-history.ts";
-import { removedDemand } from "../core/refusal.ts";
-import type { DemandSnapshot, OutcomeEntry, QueueExposure } from "../core/snapshot.ts";
-import { droppedOutcome, isTicket, lostItem, type TicketParts } from "../core/ticket.ts";
+import { removedDemand, type WorkRefusal } from "../core/refusal.ts";
+import type { DemandSnapshot, OutcomeEntry } from "../core/snapshot.ts";
+import { isTicket, lostItem, type TicketParts } from "../core/ticket.ts";
 import { explanationViewOf } from "../service/explanation-view.ts";
 import { createHostPump, type HostComponents } from "./host-components.ts";
 import { decodeToDemand, encodeToProvider } from "../wire/work-messages.ts";
 import type { MemoryLedger } from "./memory-ledger.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
 import { type NoReply, PendingCalls, refusalOf } from "./pending-calls.ts";
-import { noReply, uncommitted, whyNotInQueue } from "./host-refusals.ts";
-import type { LogSlots } from "./log-slots.ts";
-import type { QueuePod, QueuePodEffect, QueuePodInput } from "../replication/index.ts";
+import { noReply } from "./host-refusals.ts";
+import type { QueuePodInput } from "../replication/index.ts";
 import { PodChannels } from "./pod-channels.ts";
 import { primaryAway } from "./queue-away.ts";
-import { QueueFactory, type QueueParts } from "./queue-factory.ts";
-import { noRow, TableHost } from "./table-host.ts";
+import { ReplicaStore } from "./replica-store.ts";
+import type { AddResult, Pod, PodEffect, PodInput, QueueParts, Store, StoreHost } from "./store.ts";
+import { TableStore } from "./table-store.ts";
 import { isSamePrepared, type PreparedDemand } from "./work-options.ts";
-import type {
-  AddOptions,
-  ExplanationView,
-  ItemState,
-  Unsubscribe,
-} from "../service/work-service.ts";
-import type { TableEffect, TableInput, WindowPod } from "../window/index.ts";
+import type { AddOptions, ExplanationView, Unsubscribe } from "../service/work-service.ts";
 import { WorkerBackpressure } from "./worker-backpressure.ts";
 
 /** The callbacks from a `DemandHost` to its node. */
@@ -64,18 +57,6 @@ export interface DemandHostEvents {
   readonly ledger: MemoryLedger;
 }
 
-type HostInput = QueuePodInput | { readonly type: "table"; readonly input: TableInput };
-type HostEffect = QueuePodEffect | TableEffect;
-
-/** A drain that takes longer warns of its items, because the process may be killed first. */
-const warnAfterMs = 1_000;
-const lossRemedies = {
-  memory: "To keep them, set spec.queue.durability to Replicated or Disk",
-  disk: "To keep them, give the pod a volume claim with spillway.dev/state-volume",
-  replicated: "To keep them, leave another pod running, or set spec.queue.dedicated.storage",
-  postgres: "",
-} as const;
-
 /** These waiters stand for readers that may reconnect, and must then have missed nothing. */
 const readers = { named: {}, ofAll: {} } as const;
 
@@ -87,16 +68,11 @@ export class DemandHost implements ChannelHandler {
   readonly backpressure: WorkerBackpressure;
   readonly history: QueueHistory;
   readonly podChannels: PodChannels;
-  /** Only if the items of the queue are rows. */
-  readonly table: TableHost | undefined;
+  readonly store: Store;
   readonly #components: HostComponents;
   readonly #events: DemandHostEvents;
-  readonly #factory: QueueFactory;
-  readonly #pod: QueuePod | WindowPod;
-  /** The same pod, unless a table has the queue. */
-  readonly #keeper: QueuePod | undefined;
-  readonly #pump: BatchPump<HostInput, HostEffect>;
-  readonly #disk: LogSlots | undefined;
+  readonly #pod: Pod;
+  readonly #pump: BatchPump<PodInput, PodEffect>;
   readonly #unwatch: (() => void) | undefined;
   readonly #added = new AddedOutcomes();
   readonly #earlierTotals = new EarlierTotals();
@@ -111,7 +87,6 @@ export class DemandHost implements ChannelHandler {
   #standIn: DemandQueue | undefined;
   #removedUntilMs = Infinity;
   #isShortOfMemory = false;
-  #declineWarnAtMs = -Infinity;
   #hasMissingItems = false;
   /** It stays set between two subscriptions, so that a reader that reconnects misses nothing. */
   #watchesAll = false;
@@ -131,21 +106,11 @@ export class DemandHost implements ChannelHandler {
     this.#components = components;
     this.#events = events;
     this.#prepared = prepared;
-    this.#factory = new QueueFactory(components, () => this.#prepared);
-    this.#disk = this.#factory.openDisk();
-    if (prepared.options.queue.durability === "postgres") {
-      this.table = this.#createTable();
-      this.#pod = this.table.pod;
-    } else {
-      this.#pod = this.#keeper = this.#factory.createPod(
-        {
-          terms: () => events.terms(),
-          memory: () => events.ledger.memoryFor(this.name),
-          createQueue: (queueId) => this.#createQueue(queueId),
-        },
-        this.#disk?.read({ isCleared: replaced?.isReplicated === false }),
-      );
-    }
+    this.store =
+      prepared.options.queue.durability === "postgres"
+        ? new TableStore(components, this.#storeHost())
+        : new ReplicaStore(components, this.#storeHost(), replaced?.isReplicated === false);
+    this.#pod = this.store.pod;
     this.outcomes = new OutcomeStreams({
       incarnation: components.self.incarnation,
       source: {
@@ -196,7 +161,7 @@ export class DemandHost implements ChannelHandler {
 
   /** See `QueuePod.waitsForTerm`. */
   get waitsForTerm(): boolean {
-    return this.#keeper?.waitsForTerm(this.#components.clock.nowMs()) ?? false;
+    return this.#pod.waitsForTerm(this.#components.clock.nowMs());
   }
 
   get term(): Term | undefined {
@@ -215,19 +180,12 @@ export class DemandHost implements ChannelHandler {
 
   /** See `QueuePod.isSettled`. */
   get isSettled(): boolean {
-    return this.isReplicated && this.#keeper?.isSettled === true;
+    return this.isReplicated && this.#pod.isSettled;
   }
 
   /** When a Demand that was removed from the configuration will be closed. Otherwise Infinity. */
   get removedUntilMs(): number {
     return this.#removedUntilMs;
-  }
-
-  /** The loss that would occur if this pod and its backup terminated now. */
-  get exposure(): QueueExposure {
-    const isSaved = this.#isOnClaim && !this.isReplicated;
-    const unsavedItems = isSaved ? 0 : (this.#keeper?.queue?.openItems ?? 0);
-    return { unsavedItems, isOnDisk: this.#disk !== undefined };
   }
 
   /** The primary's outcomes share their results with its queue. */
@@ -241,29 +199,8 @@ export class DemandHost implements ChannelHandler {
   }
 
   /** Adds an item. With overflow `wait`, it waits until there is capacity or `signal` aborts. */
-  add(
-    request: Uint8Array,
-    given: AddOptions,
-    signal?: AbortSignal,
-  ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
-    const reader = this.#readerOf(given);
-    const refusal = this.#removedUntilMs === Infinity ? undefined : removedDemand(this.name);
-    if (this.table !== undefined) {
-      if (refusal === undefined || given.origin?.isRepeat)
-        return this.table.add(request, given, reader);
-      return Promise.resolve({ ok: false, refusal });
-    }
-    // The size of this queue limits its watches, so that of a reader lasts until the outcome.
-    const options = reader ? { ...given, withoutOutcome: false, waiter: undefined } : given;
-    const contractTag = contractTagOf(this.contract.work);
-    const mayExist = options.origin !== undefined || this.options.queue.durability !== "memory";
-    return new Promise((resolve) => {
-      const call = this.#calls.open((reply) => {
-        if (reply.kind !== "added") resolve(refusalOf(reply, mayExist ? uncommitted : noReply));
-        else resolve({ ok: true, value: { ticket: reply.ticket, state: reply.state } });
-      }, signal && { signal, onAbort: this.#abandon });
-      this.#pump.later({ type: "add", call, request, options, contractTag, refusal });
-    });
+  add(request: Uint8Array, options: AddOptions, signal?: AbortSignal): Promise<AddResult> {
+    return this.store.add(request, options, this.#closedRefusal, signal);
   }
 
   cancel(sequence: number): Promise<Result<ItemInfo>> {
@@ -273,16 +210,6 @@ export class DemandHost implements ChannelHandler {
   /** Starts the next run of a dead item, or ends the delay of a delayed one. */
   redrive(sequence: number, restart?: boolean): Promise<Result<ItemInfo>> {
     return this.#change(sequence, (call) => ({ type: "redrive", call, sequence, restart }));
-  }
-
-  /** See `ProducerService.bulk`. A pod that is not the primary has no items, holds or pause. */
-  async bulk(bulk: Bulk): Promise<Result<BulkSlice>> {
-    const empty = { counts: noItems(), skipped: 0, isFull: false };
-    if (!this.isPrimary) return { ok: true, value: empty };
-    return this.#call(
-      (call) => ({ type: "bulk", call, bulk }),
-      (reply) => (reply.kind === "slice" ? reply.slice : undefined),
-    );
   }
 
   /** See `ProducerService.liftHolds`. */
@@ -305,12 +232,7 @@ export class DemandHost implements ChannelHandler {
 
   /** See `Demands.batch`. */
   batch(batch: BatchCall, contractTag = contractTagOf(this.contract.work)): Promise<Result<Batch>> {
-    const refusal = this.#removedUntilMs === Infinity ? undefined : removedDemand(this.name);
-    if (this.table !== undefined) return this.table.batch(batch, contractTag, refusal);
-    return this.#call(
-      (call) => ({ type: "batch", call, batch, contractTag }),
-      (reply) => (reply.kind === "batch" ? reply.batch : undefined),
-    );
+    return this.store.batch(batch, contractTag, this.#closedRefusal);
   }
 
   /** Resolves when every change so far is committed, or to false if it may never be. */
@@ -347,21 +269,8 @@ export class DemandHost implements ChannelHandler {
     return true;
   }
 
-  /** See `ProducerService.watch`. */
-  watch(ticket: string, waiter: object): boolean {
-    if (this.table !== undefined) return this.table.watch(ticket, waiter);
-    if (this.isReplicated) this.#pump.later({ type: "watchTicket", ticket, waiter });
-    return this.isReplicated || this.queue.sequenceOf(ticket) !== undefined;
-  }
-
   unwatch(ticket: string, waiter: object): void {
     if (this.isReplicated) this.#pump.later({ type: "unwatchTicket", ticket, waiter });
-  }
-
-  /** Whether this pod is a group of one, and the ticket is of its queue. */
-  isIssuerOf(ticket: string, { nodeId }: TicketParts): boolean {
-    if (this.isReplicated) return false;
-    return this.#keeper?.isOrSucceeds(nodeId) || this.queue.sequenceOf(ticket) !== undefined;
   }
 
   /** The item, as long as it is pending in this queue or its outcome is retained. */
@@ -372,14 +281,7 @@ export class DemandHost implements ChannelHandler {
 
   /** Why this pod does not have an item. `QUEUE_LOST` also stands for "it is at another pod". */
   whyMissing(ticket: string, parts: TicketParts): Refusal {
-    const { queue, term } = this.#pod;
-    if (queue === undefined || this.#keeper?.hasLost(parts) === true) return lostItem;
-    if (this.table !== undefined) return noRow;
-    if (this.isReplicated) return whyNotInQueue(queue, term?.queueId ?? 0, parts);
-    if (!this.isIssuerOf(ticket, parts)) return lostItem;
-    // Only the process that issued a ticket can verify it.
-    const own = this.#factory.tickets.resolve(ticket, parts);
-    return own.ok || own.refusal === lostItem ? droppedOutcome() : own.refusal;
+    return this.isPrimary ? this.store.whyMissing(ticket, parts) : lostItem;
   }
 
   /** Explains why the item is not moving. Undefined if this queue does not have it. */
@@ -395,16 +297,7 @@ export class DemandHost implements ChannelHandler {
     const { clock, wallClock } = this.#components;
     const recent = this.history.recent(wallClock.nowEpochMs());
     const report = this.queue.report(clock.nowMs());
-    return { ...report, ...this.table?.report(report), ...this.#podReport(), recent };
-  }
-
-  /** The codes with the most dead items, and with the most that wait for a retry. */
-  failureGroups(): Record<"failures" | "retries", FailureGroup[]> {
-    const { queue, table } = this;
-    return {
-      failures: table?.upkeep?.groupsOf("dead") ?? queue.deadGroups(),
-      retries: table?.upkeep?.groupsOf("delayed") ?? queue.retryGroups(),
-    };
+    return { ...report, ...this.store.report?.(report), ...this.#podReport(), recent };
   }
 
   /** Undefined for a group of one. */
@@ -423,7 +316,7 @@ export class DemandHost implements ChannelHandler {
       return { role: phase, ...pair, ...(ms !== undefined && { disconnectedSeconds: ms / 1_000 }) };
     }
     const { self, clock } = this.#components;
-    const isRedundant = this.#keeper?.isRedundant(clock.nowMs()) ?? true;
+    const isRedundant = this.#pod.isRedundant(clock.nowMs());
     const countsFrom = self.nodeId;
     return { role: "primary", ...pair, isRedundant, isStalled: !this.isServing, countsFrom };
   }
@@ -431,7 +324,7 @@ export class DemandHost implements ChannelHandler {
   /** Counters and sizes, for metrics and reports. Only the primary counts items and providers. */
   snapshot(): DemandSnapshot {
     const own = this.queue.snapshot(this.#components.clock.nowMs());
-    const snapshot = this.table?.snapshot(own) ?? own;
+    const snapshot = this.store.snapshot?.(own) ?? own;
     const totals = this.#earlierTotals.addTo(snapshot.totals);
     return { ...snapshot, ...this.#podReport(), totals };
   }
@@ -499,34 +392,19 @@ export class DemandHost implements ChannelHandler {
 
   /** Stops accepting items. Resolves when the pod can end without a loss. */
   drain(): Promise<void> {
-    const { timers, logger } = this.#components;
     this.stopping();
     this.#pump.handle({ type: "drain" });
-    if (this.#isOnClaim && !this.isReplicated) this.#drained.resolve();
-    const cancelWarning = timers.after(warnAfterMs, () => {
-      const items = this.#endangeredItems;
-      const remedy = lossRemedies[this.options.queue.durability];
-      const message = `unfinished items are lost unless they are done in time. ${remedy}`;
-      if (items > 0 && this.#keeper?.hasSuccessor !== true)
-        logger.warn({ demand: this.name, items }, message);
-    });
-    return this.#drained.promise.finally(cancelWarning).then(() => this.table?.drained());
+    return this.store.drain(this.#drained.promise);
   }
 
   /** Closes the host. Pending items end with `code`, unless a disk or another pod may have them. */
   close(code: SystemCode, reason: string): void {
-    const { channels, logger } = this.#components;
-    const items = code === "SHUTDOWN" ? this.#endangeredItems : 0;
-    if (items > 0) logger.warn({ demand: this.name, items }, "unfinished items are lost");
-    const mayContinue = this.isReplicated || (this.#disk !== undefined && code === "SHUTDOWN");
-    if (!mayContinue) {
-      this.#pump.handle({ type: "close", code, reason });
-      void this.#disk?.clear();
-    } else if (!this.isReplicated) this.#pump.flush();
+    const { channels } = this.#components;
+    const mayContinue = this.store.close(code, reason);
+    if (!this.isReplicated) this.#pump.flush();
     this.#pump.close();
     this.#events.ledger.delete(this.name);
     this.#unwatch?.();
-    this.table?.close();
     this.podChannels.close();
     if (mayContinue) for (const it of this.backpressure.channels) channels.close(it);
     this.backpressure.close();
@@ -538,18 +416,11 @@ export class DemandHost implements ChannelHandler {
     return this.isReplicated ? this.#components.authority : undefined;
   }
 
-  /** Whether the queue is on a disk that outlives the pod. */
-  get #isOnClaim(): boolean {
-    return this.#disk !== undefined && this.#components.isPersistent === true;
+  get #closedRefusal(): WorkRefusal | undefined {
+    return this.#removedUntilMs === Infinity ? undefined : removedDemand(this.name);
   }
 
-  /** The unfinished items that neither such a disk nor a pod which stays has. */
-  get #endangeredItems(): number {
-    if (!this.isReplicated) return this.exposure.unsavedItems;
-    return this.#keeper?.unsavedItems(this.#components.clock.nowMs()) ?? 0;
-  }
-
-  #engine(): BatchEngine<HostInput, HostEffect> {
+  #engine(): BatchEngine<PodInput, PodEffect> {
     const pod = this.#pod;
     return {
       begin: (nowMs) => {
@@ -557,10 +428,7 @@ export class DemandHost implements ChannelHandler {
         this.#added.trim(this.options.retention, nowMs);
         pod.begin(nowMs);
       },
-      take: (input, nowMs) => {
-        if (input.type === "table") this.table?.pod.take(input.input, nowMs);
-        else pod.take(input, nowMs);
-      },
+      take: (input, nowMs) => pod.take(input, nowMs),
       finish: (nowMs) => {
         const effects = pod.finish(nowMs);
         this.#events.ledger.set(this.name, pod.charge);
@@ -570,18 +438,49 @@ export class DemandHost implements ChannelHandler {
     };
   }
 
-  #createTable(): TableHost {
-    const { nodeId } = this.#components.self;
-    return new TableHost(this.#components, {
+  #storeHost(): StoreHost {
+    return {
+      calls: this.#calls,
+      ledger: this.#events.ledger,
       prepared: () => this.#prepared,
+      queue: () => this.queue,
       createQueue: (queueId, parts) => this.#createQueue(queueId, parts),
-      ownTerms: () => this.#events.terms().filter((it) => it.primary.nodeId === nodeId).length,
-      later: (input) => this.#pump.later({ type: "table", input }),
-    });
+      terms: () => this.#events.terms(),
+      readerOf: (options) => this.#readerOf(options),
+      later: (input) => this.#pump.later(input),
+      handle: (input) => this.#pump.handle(input),
+      bulk: (bulk) =>
+        this.#call(
+          (call) => ({ type: "bulk", call, bulk }),
+          (reply) => (reply.kind === "slice" ? reply.slice : undefined),
+        ),
+      batch: (batch, contractTag) =>
+        this.#call(
+          (call) => ({ type: "batch", call, batch, contractTag }),
+          (reply) => (reply.kind === "batch" ? reply.batch : undefined),
+        ),
+    };
   }
 
   #createQueue(queueId: number, parts?: QueueParts): DemandQueue {
-    const queue = this.#factory.createQueue(queueId, parts);
+    const { self, random, wallClock, tickets } = this.#components;
+    const { options, ...own } = parts ?? { options: this.options, tickets: tickets.of(this.name) };
+    const calendar = { nowEpochMs: () => wallClock.nowEpochMs(), nextEpochMs: nextCronEpochMs };
+    const queue = new DemandQueue(
+      { name: this.name, contract: this.contract.work, options },
+      {
+        self,
+        random,
+        ...own,
+        ...(this.isReplicated && { queueId }),
+        // The stand-in runs no schedules.
+        ...(queueId > 0 && { calendar }),
+        compareContracts,
+        // These read the contract on each call, because that of a running Demand can change.
+        results: { check: (result) => validatePayload(this.contract.resolved.response, result) },
+        digestOf: (request) => this.contract.resolved.request.digest(request),
+      },
+    );
     const [nowMs, untilMs] = [this.#components.clock.nowMs(), this.#removedUntilMs];
     queue.take({ type: "memory", isShort: this.#isShortOfMemory, dropBytes: 0 }, nowMs);
     if (untilMs !== Infinity) queue.take({ type: "remove", untilMs }, nowMs);
@@ -596,9 +495,10 @@ export class DemandHost implements ChannelHandler {
 
   #readerOf({ submitter }: AddOptions): object | undefined {
     // The backlog of a table has no bound, so a reader that has left must not fill the watches.
-    if (this.#watchesAll && this.table?.isWatchingMost && this.#watchersOfAll.size === 0) {
+    const table = this.store instanceof TableStore ? this.store : undefined;
+    if (this.#watchesAll && table?.isWatchingMost && this.#watchersOfAll.size === 0) {
       this.#watchesAll = false;
-      this.table.pod.unwatchAll(readers.ofAll);
+      table.pod.unwatchAll(readers.ofAll);
     }
     if (submitter !== undefined) return readers.named;
     return this.#watchesAll ? readers.ofAll : undefined;
@@ -609,10 +509,6 @@ export class DemandHost implements ChannelHandler {
     // The caller has left in this very tick, without the ticket that it would need for this.
     if (reply.waiter !== undefined) this.unwatch(reply.ticket, reply.waiter);
   }
-
-  readonly #abandon = (call: number): void => {
-    this.#pump.handle({ type: "addCancelled", call });
-  };
 
   /** @param read runs in the tick of the reply. It returns undefined for a refusal. */
   #call<T>(
@@ -665,7 +561,7 @@ export class DemandHost implements ChannelHandler {
     this.backpressure.update();
     const times = this.queue.takeTimes();
     const tally = this.#earlierTotals.addTo(this.queue.tally());
-    this.history.record({ ...tally, ...this.table?.waiting }, times, wallClock.nowEpochMs());
+    this.history.record({ ...tally, ...this.store.tally?.() }, times, wallClock.nowEpochMs());
     onItemTimes?.(this.name, times);
     if (!this.isReplicated) return;
     if (this.#pod.isDrained) this.#drained.resolve();
@@ -676,7 +572,7 @@ export class DemandHost implements ChannelHandler {
     this.outcomes.notifyMissing();
   }
 
-  #perform(effect: HostEffect): void {
+  #perform(effect: PodEffect): void {
     const { channels, logger, clock } = this.#components;
     switch (effect.type) {
       case "send":
@@ -707,12 +603,10 @@ export class DemandHost implements ChannelHandler {
       case "sendToPod":
         return this.podChannels.send(effect.to, effect.message);
       case "writeReplica":
-        return void this.#disk?.write(effect).then((written) => this.#pump.later(written));
+      case "fillDeclined":
       case "statement":
       case "visited":
-        return this.table?.perform(effect);
-      case "fillDeclined":
-        return this.#warnOfDecline(effect);
+        return this.store.perform(effect);
       case "requestTerm":
         return this.#reportToAuthority(effect.request);
       case "reportChanged":
@@ -721,18 +615,6 @@ export class DemandHost implements ChannelHandler {
       default:
         assertNever(effect);
     }
-  }
-
-  #warnOfDecline({ charge, memory }: Extract<QueuePodEffect, { type: "fillDeclined" }>): void {
-    const { logger, clock } = this.#components;
-    if (clock.nowMs() < this.#declineWarnAtMs) return;
-    this.#declineWarnAtMs = clock.nowMs() + 60_000;
-    const needed = { heapBytes: charge.heapBytes, totalBytes: charge.totalBytes };
-    logger.warn(
-      { demand: this.name, needed, others: memory.others, limit: memory.limit },
-      "this pod has no memory for a replica of the queue, and so cannot be its backup. " +
-        "Raise the annotation spillway.dev/memory-limit",
-    );
   }
 
   #addedItemEnded(entry: OutcomeEntry): void {
@@ -747,7 +629,7 @@ export class DemandHost implements ChannelHandler {
     if (term === undefined) return;
     this.#lastTerm = term;
     this.#earlierTotals.follow(queue, clock.nowMs());
-    this.table?.followTerm();
+    this.store.followTerm?.();
     const hasOtherRole = (queue !== undefined) !== this.#wasPrimary;
     this.#wasPrimary = queue !== undefined;
     if (term === before) {
@@ -768,7 +650,7 @@ export class DemandHost implements ChannelHandler {
   }
 
   /** A bug in the engine fails the channel or call that sent the input, not the process. */
-  #onFailure(error: unknown, input: HostInput | undefined): void {
+  #onFailure(error: unknown, input: PodInput | undefined): void {
     const { channels, logger } = this.#components;
     if (input?.type === "message") {
       channels.fail(input.channelId, error);

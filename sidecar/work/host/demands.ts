@@ -29,8 +29,6 @@ import { DemandHost, type DemandHostEvents } from "./demand-host.ts";
 import type { HostComponents } from "./host-components.ts";
 import { MemoryLedger } from "./memory-ledger.ts";
 import type { OutcomeWaiters } from "./outcome-streams.ts";
-import { bulkOfRows, listRows } from "./table-calls.ts";
-import { rowIdOf } from "../window/index.ts";
 import type { PreparedDemand } from "./work-options.ts";
 
 /**
@@ -153,32 +151,19 @@ export class Demands {
     if (host === undefined) return this.#unknown(demand);
     if (!/^\d{1,15}$/.test(cursor)) return refused(invalidCursor);
     const page = { limit: Math.min(limit, apiLimits.pageItems), after: Number(cursor) };
-    if (host.table !== undefined) {
-      const nowMs = () => this.#components.clock.nowMs();
-      const rows = await listRows(host, host.table, filter, { ...page, nowMs });
-      return rows.ok ? { ok: true, value: truncatePage(rows.value) } : rows;
-    }
-    const found = host.queue.list(filter, page, this.#components.clock.nowMs());
-    return { ok: true, value: { ...truncatePage(found), ...this.#coverageOf(host) } };
+    const found = await host.store.list(filter, page);
+    if (!found.ok) return found;
+    return { ok: true, value: { ...truncatePage(found.value), ...this.#coverageOf(host) } };
   }
 
-  /**
-   * Runs `act` while this pod's queue has the item of a ticket, if it can have it. That needs a
-   * statement if the item is a row.
-   */
+  /** See `Store.withItem`. */
   withItem<T>(ticket: string, act: () => Result<T> | Promise<Result<T>>) {
-    const [host, id] = [this.#hostOf(ticket), rowIdOf(ticket)];
-    return host?.table && host.isPrimary && id !== undefined ? host.table.visit([id], act) : act();
+    return this.#hostOf(ticket)?.store.withItem(ticket, act) ?? act();
   }
 
   async explain(ticket: string): Promise<Result<ExplanationView>> {
-    const [table, id] = [this.#hostOf(ticket)?.table, rowIdOf(ticket)];
-    const explain = () => this.withItem(ticket, () => this.#explain(ticket));
-    if (table === undefined || id === undefined) return explain();
-    // The queue can name the item that this one waits for only if it has that first.
-    const before = await table.find((upkeep) => upkeep.rowBefore(id));
-    if (!before.ok) return before;
-    return before.value === undefined ? explain() : table.visit([before.value], explain);
+    const explain = () => this.#explain(ticket);
+    return this.#hostOf(ticket)?.store.withPredecessor(ticket, explain) ?? explain();
   }
 
   #explain(ticket: string): Result<ExplanationView> {
@@ -223,7 +208,7 @@ export class Demands {
 
   /** See `ProducerService.watch`. */
   watch(ticket: string, waiter: object): boolean {
-    return this.#hostOf(ticket)?.watch(ticket, waiter) ?? false;
+    return this.#hostOf(ticket)?.store.watch(ticket, waiter) ?? false;
   }
 
   unwatch(ticket: string, waiter: object): void {
@@ -233,7 +218,7 @@ export class Demands {
   /** Whether this class has the last word on a ticket. Otherwise a primary or the issuer has. */
   isLocal(ticket: string): boolean {
     const parts = parseUntrustedTicket(ticket);
-    return (parts && this.#hosts.get(parts.demand)?.isIssuerOf(ticket, parts)) ?? true;
+    return (parts && this.#hosts.get(parts.demand)?.store.isIssuerOf(ticket, parts)) ?? true;
   }
 
   async cancel(ticket: string): Promise<Result<ItemInfo>> {
@@ -255,8 +240,7 @@ export class Demands {
   async bulk(demand: string, bulk: Bulk): Promise<Result<BulkResult>> {
     const host = this.#hosts.get(demand);
     if (host === undefined) return this.#unknown(demand);
-    if (host.table !== undefined && host.isPrimary) return bulkOfRows(host, host.table, bulk);
-    const result = await host.bulk(bulk);
+    const result = await host.store.bulk(bulk);
     return result.ok ? { ok: true, value: { ...result.value, ...this.#coverageOf(host) } } : result;
   }
 
@@ -366,7 +350,7 @@ export class Demands {
       return;
     }
     // Removing a Demand deletes no row.
-    if (items === 0 || host.table !== undefined) return;
+    if (items === 0 || host.store.isExternal) return;
     const until = new Date(wallClock.nowEpochMs() + removedRetentionMs).toISOString();
     const message = "the Demand was removed. Its unfinished items are kept for 10 minutes";
     logger.warn({ demand: host.name, items, until }, message);

@@ -18,7 +18,9 @@ import type {
   RowQuery,
 } from "../service/own-queue-service.ts";
 import type { ItemState } from "../service/work-service.ts";
+import { TableStore } from "./table-store.ts";
 
+type TableHost = DemandHost & { readonly store: TableStore };
 type Components = Pick<HostComponents, "self" | "clock" | "wallClock">;
 
 /** A row has this many characters of an error message. */
@@ -54,21 +56,18 @@ export class OwnQueues implements OwnQueueService {
       lastAtMs: Math.round(lastAtMs + offsetMs),
       byMessage: byMessage?.map(dated),
     });
-    return this.#hosts(demand).map((host) => {
-      const { failures, retries } = host.failureGroups();
-      return {
-        demand: host.name,
-        steps: withSteps ? host.history.steps(nowEpochMs) : [],
-        failures: failures.map(dated),
-        retries: retries.map(dated),
-        workers: host.queue.workerCounts(),
-      };
-    });
+    return this.#hosts(demand).map(({ name, history, store, queue }) => ({
+      demand: name,
+      steps: withSteps ? history.steps(nowEpochMs) : [],
+      failures: store.failureGroups("dead").map(dated),
+      retries: store.failureGroups("delayed").map(dated),
+      workers: queue.workerCounts(),
+    }));
   }
 
   errorMessages(demand: string): Record<string, string> {
     const groups = this.#hosts(demand)
-      .flatMap((host) => Object.values(host.failureGroups()).flat())
+      .flatMap(({ store }) => [...store.failureGroups("dead"), ...store.failureGroups("delayed")])
       .flatMap(({ byMessage = [] }) => byMessage);
     return Object.fromEntries(groups.map(({ code, message = "" }) => [code, message]));
   }
@@ -78,9 +77,9 @@ export class OwnQueues implements OwnQueueService {
     const from = cursor === undefined ? startPosition : parseCursor(scope, cursor);
     if (from === undefined) return { ok: false, refusal: invalidCursor };
     const hosts = this.#hosts(demand);
-    const inMemory = hosts.filter(({ table }) => table === undefined);
+    const inMemory = hosts.filter((host) => !hasTable(host));
     const sources = [this.#searchQueues(inMemory, { ...search, after: from })];
-    const inTables = hosts.filter(({ table, isPrimary }) => table !== undefined && isPrimary);
+    const inTables = hosts.filter(hasTable).filter(({ isPrimary }) => isPrimary);
     if (inTables.length > 0) {
       const rows = await this.#searchTables(inTables, search, from.rowId);
       if (!rows.ok) return rows;
@@ -114,18 +113,18 @@ export class OwnQueues implements OwnQueueService {
 
   /** A table knows the filter and the keys. Workers and texts are tested on its rows. */
   async #searchTables(
-    hosts: readonly DemandHost[],
+    hosts: readonly TableHost[],
     search: ItemSearch,
     after: number,
   ): Promise<Result<SourceEntry[]>> {
     const limit = (search.worker ?? search.search) === undefined ? search.limit : maxTestedRows;
     const filter = { ...search, isDescending: true } as const;
     const range = { after: 0, through: after - 1 };
-    const found: { readonly host: DemandHost; readonly id: number }[] = [];
+    const found: { readonly host: TableHost; readonly id: number }[] = [];
     for (const host of hosts) {
-      const ids = await host.table?.find((upkeep) => upkeep.list(filter, range, limit + 1));
-      if (ids?.ok === false) return ids;
-      found.push(...(ids?.value ?? []).map((id) => ({ host, id })));
+      const ids = await host.store.find((upkeep) => upkeep.list(filter, range, limit + 1));
+      if (!ids.ok) return ids;
+      found.push(...ids.value.map((id) => ({ host, id })));
     }
     const page = found.sort((one, other) => other.id - one.id).slice(0, limit);
     const [entries, isMatch, offsetMs] = [
@@ -135,7 +134,7 @@ export class OwnQueues implements OwnQueueService {
     ];
     for (const [host, own] of Map.groupBy(page, (it) => it.host)) {
       const ids = own.map(({ id }) => id);
-      const visited = await host.table?.visit([...ids], (sequences) => {
+      const visited = await host.store.visit([...ids], (sequences) => {
         for (const sequence of sequences) {
           const [rowId = 0, item] = [ids.shift(), host.queue.paging.get(sequence ?? 0)];
           if (item === undefined) continue;
@@ -147,7 +146,7 @@ export class OwnQueues implements OwnQueueService {
         }
         return { ok: true, value: undefined };
       });
-      if (visited?.ok === false) return visited;
+      if (!visited.ok) return visited;
     }
     entries.sort((one, other) => (other.position.rowId ?? 0) - (one.position.rowId ?? 0));
     const last = found.length > limit ? entries.slice(-1) : [];
@@ -194,7 +193,7 @@ export class OwnQueues implements OwnQueueService {
       }
       if (action === "cancel") return item.state === "cancelled" ? repeated : host.cancel(sequence);
       if (item.state !== "dead") return notDead(item.state);
-      return host.bulk({ action, filter: { tickets: [ticket] } });
+      return host.store.bulk({ action, filter: { tickets: [ticket] } });
     };
     const results = await Promise.all(
       [...new Set(tickets)].map(async (ticket) => ({
@@ -272,6 +271,11 @@ export class OwnQueues implements OwnQueueService {
     );
     return `${this.#components.self.incarnation}.${terms}`;
   }
+}
+
+/** A search spans Demands and has one budget for all of them, so it is no method of a store. */
+function hasTable(host: DemandHost): host is TableHost {
+  return host.store instanceof TableStore;
 }
 
 /** It decodes no more than a finished item retains, so that a list never holds up the queue. */

@@ -7,13 +7,31 @@ import type { Result } from "../../refusals/refusal.ts";
 import { type ItemInfo, itemStates } from "../core/item.ts";
 import { invalidCursor, refused } from "../core/refusal.ts";
 import { noItems } from "../items/kinds.ts";
-import type { RowFilter } from "../postgres/index.ts";
+import type { RowFilter, Upkeep } from "../postgres/index.ts";
 import { batchToSeal, maxChangedItems, parseBulkCursor } from "../queue/item-changes.ts";
 import { listedBytes } from "../service/item-pages.ts";
 import type { Bulk, BulkResult, ItemFilter, ItemsPage } from "../service/work-service.ts";
 import { rowIdOf, type Visited } from "../window/index.ts";
-import type { DemandHost } from "./demand-host.ts";
-import type { TableHost } from "./table-host.ts";
+import type { StoreHost } from "./store.ts";
+
+/** It gets the sequences of some rows, in their order. A row that does not exist has none. */
+export type Visit<T> = (
+  sequences: NonNullable<Visited["sequences"]>,
+) => Result<T> | Promise<Result<T>>;
+
+/** The access of a primary to rows that may be outside its window. */
+export interface Rows {
+  /** Asks the upkeep for some rows. */
+  find<T>(ask: (upkeep: Upkeep) => Promise<T>): Promise<Result<T>>;
+  /**
+   * Runs `act` while the queue has these rows. Large ones come in several parts, and it runs for
+   * each, until it is refused.
+   * @returns its last result.
+   */
+  visit<T>(ids: readonly number[], act: Visit<T>): Promise<Result<T>>;
+  /** Runs `act` while the queue has the first of these rows, and as many more as fit. */
+  visitFirst<T>(ids: readonly number[], act: Visit<T>): Promise<Result<T>>;
+}
 
 /** The sequences of earlier terms may be anywhere. A cursor also keeps the engine from sealing. */
 const allSequences = "0.999999999999999";
@@ -23,8 +41,8 @@ const maxCountedRows = 2 ** 30;
 
 /** One page of items. Its `sequence` is the id of an item's row. */
 export async function listRows(
-  host: DemandHost,
-  table: TableHost,
+  host: StoreHost,
+  table: Rows,
   filter: ItemFilter,
   page: { limit: number; after: number; nowMs: () => number },
 ): Promise<Result<ItemsPage>> {
@@ -42,7 +60,8 @@ export async function listRows(
       const result = await table.visitFirst(ids.slice(visited), (sequences) => {
         visited += sequences.length;
         const own = narrowed(host, filter, sequences);
-        return { ok: true, value: host.queue.list(own, { limit, after: 0 }, page.nowMs()).items };
+        const listed = host.queue().list(own, { limit, after: 0 }, page.nowMs());
+        return { ok: true, value: listed.items };
       });
       if (!result.ok) return result;
       items.push(...result.value.map((it) => ({ ...it, sequence: rowIdOf(it.ticket) ?? 0 })));
@@ -58,8 +77,8 @@ export async function listRows(
 
 /** Counts or changes one slice. */
 export async function bulkOfRows(
-  host: DemandHost,
-  table: TableHost,
+  host: StoreHost,
+  table: Rows,
   bulk: Bulk,
 ): Promise<Result<BulkResult>> {
   const { action, filter, restart, limit = Infinity, cursor } = bulk;
@@ -102,9 +121,10 @@ function rowFilterOf({ action, filter }: Bulk): RowFilter {
 
 /** Limits a filter to the rows of a visit. The table has checked the secrets of its own tickets. */
 function narrowed(
-  { queue }: DemandHost,
+  host: StoreHost,
   filter: ItemFilter,
   sequences: NonNullable<Visited["sequences"]>,
 ): ItemFilter {
+  const queue = host.queue();
   return { ...filter, tickets: sequences.flatMap((it = 0) => queue.item(it)?.ticket ?? []) };
 }

@@ -192,7 +192,7 @@ export class QueueCalls {
 
   /** A database may have to scan many rows for a filter. */
   #statementWaitMs(demand: string): number {
-    return this.#local.hosts.get(demand)?.table === undefined ? 0 : maxWaitMs;
+    return this.#local.hosts.get(demand)?.store.isExternal ? maxWaitMs : 0;
   }
 
   #itemCall(ticket: string, operation: ItemOperation, waitMs = 0): Call<ItemInfo> {
@@ -235,7 +235,7 @@ export class QueueCalls {
     if (host?.isReplicated !== false || issuer === undefined) {
       const primary = host?.term?.primary.nodeId;
       const result = primary === undefined ? undefined : await this.#ask(primary, call);
-      return result ?? { ok: false, refusal: primaryAway(primary, host?.table?.problem) };
+      return result ?? { ok: false, refusal: primaryAway(primary, host?.store.problem) };
     }
     const pods = this.#components.podsOf(demand);
     const successors = host.options.queue.durability === "disk" ? pods : [];

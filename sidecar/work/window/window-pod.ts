@@ -62,6 +62,7 @@ export interface WindowPodComponents extends ForwarderComponents {
 
 /** Driven like a `QueuePod`, whose members with the same names say what these mean. */
 export class WindowPod {
+  readonly isSettled = false;
   readonly #components: WindowPodComponents;
   readonly #outbox: PodOutbox;
   readonly #forwarder: Forwarder;
@@ -115,6 +116,14 @@ export class WindowPod {
   /** The number of items whose outcomes it awaits. */
   get watches(): number {
     return this.#forwarder.watches;
+  }
+
+  waitsForTerm(): boolean {
+    return false;
+  }
+
+  isRedundant(): boolean {
+    return true;
   }
 
   isStalled(nowMs: number): boolean {

@@ -209,7 +209,7 @@ test("each item is counted once, and no counter decreases when the primary chang
   );
   const counts = pods.all.map(async ({ node, work }) => {
     const rows = await node.ownQueues.list({ limit: 10, state: "ready" });
-    const { unsavedItems } = node.demands.hosts.get("echo")?.exposure ?? {};
+    const { unsavedItems } = node.demands.hosts.get("echo")?.store.exposure ?? {};
     const [view] = work.demands();
     return [view?.counts.ready, rows.ok && rows.value.items.length, unsavedItems].join();
   });

@@ -1,7 +1,7 @@
 /**
- * The part of a `DemandHost` for a queue whose items are rows. It runs the statements of its
- * `WindowPod`, inserts adds and pages, and has the upkeep of the table while the pod is the
- * primary. ../window/window.ts explains the protocol.
+ * The store of a queue whose items are rows. It runs the statements of its `WindowPod`, inserts
+ * adds and pages, and has the upkeep of the table while the pod is the primary.
+ * ../window/window.ts explains the protocol.
  */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { payloadFromJson, redactedDetail } from "../../http/bodies/payload.ts";
@@ -24,33 +24,22 @@ import {
 } from "../postgres/index.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import { validateBatchCall, validateItem, validateRowOptions } from "../queue/item-validation.ts";
-import type { AddOptions } from "../service/work-service.ts";
+import type { AddOptions, Bulk, ItemFilter } from "../service/work-service.ts";
 import {
   maxWatches,
+  rowIdOf,
   rowTickets,
   type Statement,
   type TableEffect,
-  type TableInput,
   type Visited,
   WindowPod,
   windowOptions,
 } from "../window/index.ts";
 import type { HostComponents } from "./host-components.ts";
 import { primaryAway } from "./queue-away.ts";
-import type { QueueParts } from "./queue-factory.ts";
-import type { PreparedDemand } from "./work-options.ts";
+import type { Action, Store, StoreHost } from "./store.ts";
+import { bulkOfRows, listRows, type Rows, type Visit } from "./table-calls.ts";
 import { itemStates } from "../core/item.ts";
-
-/** The parts that the `DemandHost` supplies. */
-export interface TableHostParts {
-  readonly prepared: () => PreparedDemand;
-  readonly createQueue: (queueId: number, parts: QueueParts) => DemandQueue;
-  readonly ownTerms: () => number;
-  readonly later: (input: TableInput) => void;
-}
-
-/** It gets the sequences of some rows, in their order. A row that does not exist has none. */
-type Visit<T> = (sequences: NonNullable<Visited["sequences"]>) => Result<T> | Promise<Result<T>>;
 
 type TableFields =
   | "counts"
@@ -62,17 +51,19 @@ type TableFields =
 type KindReport = NonNullable<DemandReport["kinds"]>[number];
 
 /** The refusal for a ticket without a row. */
-export const noRow: Refusal = {
+const noRow: Refusal = {
   code: "UNKNOWN_TICKET",
   detail:
     "The database has no item with this ticket. Its transaction was not committed, or it has " +
     "ended and is no longer retained.",
 };
 
-export class TableHost {
+export class TableStore implements Store, Rows {
   readonly pod: WindowPod;
+  readonly isExternal = true;
+  readonly exposure = { unsavedItems: 0, isOnDisk: false };
   readonly #components: HostComponents;
-  readonly #parts: TableHostParts;
+  readonly #parts: StoreHost;
   readonly #table: DemandTable;
   readonly #adds: Adds;
   readonly #batches: BatchCalls;
@@ -81,7 +72,7 @@ export class TableHost {
   #addedItems = 0;
   #served: { readonly queue: DemandQueue; readonly upkeep: Upkeep } | undefined;
 
-  constructor(components: HostComponents, parts: TableHostParts) {
+  constructor(components: HostComponents, parts: StoreHost) {
     const { database, clock, random, tickets } = components;
     const { name } = parts.prepared();
     const self = { nodeId: components.self.nodeId, incarnation: components.self.incarnation };
@@ -103,7 +94,7 @@ export class TableHost {
       random,
       options,
       tickets: tickets.of(name),
-      ownTerms: parts.ownTerms,
+      ownTerms: () => parts.terms().filter((it) => it.primary.nodeId === self.nodeId).length,
       createQueue: (queueId, scheduledTicket) => {
         // These tickets only name holds and schedules, so their key need not be secret.
         const own = new Tickets(self, new Uint8Array(16), name);
@@ -114,7 +105,6 @@ export class TableHost {
     });
   }
 
-  /** Why this pod cannot use the database, as a sentence. */
   get problem(): string | undefined {
     return this.#table.problem;
   }
@@ -130,13 +120,14 @@ export class TableHost {
   }
 
   /** The rows that wait, for the history. Undefined before the first count. */
-  get waiting(): Pick<QueueTally, "waiting" | "delayed"> | undefined {
+  tally(): Pick<QueueTally, "waiting" | "delayed"> | undefined {
     const counts = this.upkeep?.waiting?.counts;
     return counts && { waiting: counts.ready + counts.blocked, delayed: counts.delayed };
   }
 
-  /** @param reader awaits the outcome besides the caller. */
-  async add(request: Uint8Array, options: AddOptions, reader?: object): Promise<Added> {
+  async add(request: Uint8Array, options: AddOptions, closed?: WorkRefusal): Promise<Added> {
+    if (closed !== undefined && options.origin?.isRepeat !== true) return refused(closed);
+    const reader = this.#parts.readerOf(options);
     const { contract, options: settings } = this.#parts.prepared();
     const problem =
       validateRowOptions(options, this.#components.wallClock.nowEpochMs()) ??
@@ -158,7 +149,6 @@ export class TableHost {
     return added;
   }
 
-  /** @param closed why no page may be added. */
   async batch(call: BatchCall, contractTag: number, closed?: WorkRefusal): Promise<Result<Batch>> {
     const { queue } = windowOptions(this.#parts.prepared().options);
     const nowEpochMs = this.#components.wallClock.nowEpochMs();
@@ -186,11 +176,42 @@ export class TableHost {
     return true;
   }
 
-  /**
-   * Runs `act` while the queue has these rows. Large ones come in several parts, and it runs for
-   * each, until it is refused.
-   * @returns its last result.
-   */
+  isIssuerOf(): boolean {
+    return false;
+  }
+
+  whyMissing(): Refusal {
+    return noRow;
+  }
+
+  withItem<T>(ticket: string, act: Action<T>) {
+    const id = rowIdOf(ticket);
+    return this.pod.queue === undefined || id === undefined ? act() : this.visit([id], act);
+  }
+
+  async withPredecessor<T>(ticket: string, act: Action<T>): Promise<Result<T>> {
+    const id = rowIdOf(ticket);
+    if (id === undefined) return act();
+    const before = await this.find((upkeep) => upkeep.rowBefore(id));
+    if (!before.ok) return before;
+    // The queue can name the item that this one waits for only if it has that first.
+    const withOwn = () => this.withItem(ticket, act);
+    return before.value === undefined ? withOwn() : this.visit([before.value], withOwn);
+  }
+
+  list(filter: ItemFilter, page: { limit: number; after: number }) {
+    const nowMs = () => this.#components.clock.nowMs();
+    return listRows(this.#parts, this, filter, { ...page, nowMs });
+  }
+
+  bulk(bulk: Bulk) {
+    return bulkOfRows(this.#parts, this, bulk);
+  }
+
+  failureGroups(state: "dead" | "delayed") {
+    return this.upkeep?.groupsOf(state) ?? [];
+  }
+
   async visit<T>(ids: readonly number[], act: Visit<T>): Promise<Result<T>> {
     let rest = ids;
     for (;;) {
@@ -202,7 +223,6 @@ export class TableHost {
     }
   }
 
-  /** Runs `act` while the queue has the first of these rows, and as many more as fit. */
   async visitFirst<T>(ids: readonly number[], act: Visit<T>): Promise<Result<T>> {
     const [{ queue }, visit] = [this.pod, (this.#lastVisit += 1)];
     const sequences = await new Promise<Visited["sequences"]>((resolve) => {
@@ -217,7 +237,6 @@ export class TableHost {
     }
   }
 
-  /** Asks the upkeep for some rows. */
   async find<T>(ask: (upkeep: Upkeep) => Promise<T>): Promise<Result<T>> {
     try {
       return this.upkeep === undefined ? this.#away() : { ok: true, value: await ask(this.upkeep) };
@@ -235,7 +254,6 @@ export class TableHost {
     }
   }
 
-  /** Call it when the pod may have become the primary, or may have ceased to be it. */
   followTerm(): void {
     const { queue } = this.pod;
     if (queue === this.#served?.queue) return;
@@ -294,15 +312,16 @@ export class TableHost {
     };
   }
 
-  /** Resolves when no add is pending. */
-  drained(): Promise<void> {
-    return this.#adds.drained();
+  async drain(podDrained: Promise<void>): Promise<void> {
+    await podDrained;
+    await this.#adds.drained();
   }
 
-  close(): void {
+  close(): boolean {
     this.#adds.close();
     this.upkeep?.close();
     for (const resolve of this.#visits.values()) resolve(undefined);
+    return true;
   }
 
   #isLimited({ paused }: DemandReport): boolean {

@@ -1,0 +1,211 @@
+/**
+ * The store of a queue whose items are in the memory of pods, and perhaps on their disks.
+ * ../replication/queue-pod.ts explains the protocol.
+ */
+import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Refusal, Result } from "../../refusals/refusal.ts";
+import { contractTagOf } from "../core/contract-cache.ts";
+import type { SystemCode } from "../core/item.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
+import type { QueueExposure } from "../core/snapshot.ts";
+import { droppedOutcome, lostItem, type TicketParts, type Tickets } from "../core/ticket.ts";
+import { isOneQueue } from "../items/demand-options.ts";
+import type { FailureGroup } from "../items/failure-counts.ts";
+import type { ItemFilter } from "../items/item-filter.ts";
+import type { AddOptions, Bulk, BulkSlice } from "../queue/demand-events.ts";
+import { QueuePod } from "../replication/index.ts";
+import type { HostComponents } from "./host-components.ts";
+import { noReply, uncommitted, whyNotInQueue } from "./host-refusals.ts";
+import { LogSlots } from "./log-slots.ts";
+import { refusalOf } from "./pending-calls.ts";
+import type { Action, AddResult, ReplicaEffect, Store, StoreHost } from "./store.ts";
+
+/** A drain that takes longer warns of its items, because the process may be killed first. */
+const warnAfterMs = 1_000;
+const lossRemedies = {
+  memory: "To keep them, set spec.queue.durability to Replicated or Disk",
+  disk: "To keep them, give the pod a volume claim with spillway.dev/state-volume",
+  replicated: "To keep them, leave another pod running, or set spec.queue.dedicated.storage",
+  postgres: "",
+} as const;
+
+export class ReplicaStore implements Store {
+  readonly pod: QueuePod;
+  readonly isExternal = false;
+  readonly #components: HostComponents;
+  readonly #host: StoreHost;
+  readonly #name: string;
+  readonly #isReplicated: boolean;
+  readonly #disk: LogSlots | undefined;
+  #issuer: { readonly queueId: number; readonly tickets: Tickets } | undefined;
+  #declineWarnAtMs = -Infinity;
+
+  /** @param isCleared an earlier Demand has begun to clear the disk. */
+  constructor(components: HostComponents, host: StoreHost, isCleared: boolean) {
+    const { self, random } = components;
+    const options = () => host.prepared().options;
+    const tickets = (): Tickets => this.#tickets;
+    this.#components = components;
+    this.#host = host;
+    this.#name = host.prepared().name;
+    this.#isReplicated = isOneQueue(options());
+    this.#disk = this.#openDisk();
+    this.pod = new QueuePod(
+      {
+        self: { nodeId: self.nodeId, incarnation: self.incarnation },
+        random,
+        isGroupOfOne: !this.#isReplicated,
+        spread: { demand: this.#name, terms: () => host.terms() },
+        options,
+        memory: () => host.ledger.memoryFor(this.#name),
+        createQueue: (id) => host.createQueue(id, { options: options(), tickets: tickets() }),
+        get tickets() {
+          return tickets();
+        },
+      },
+      this.#disk?.read({ isCleared }),
+    );
+  }
+
+  get exposure(): QueueExposure {
+    const unsavedItems = this.#isSaved ? 0 : (this.pod.queue?.openItems ?? 0);
+    return { unsavedItems, isOnDisk: this.#disk !== undefined };
+  }
+
+  add(request: Uint8Array, given: AddOptions, refusal?: WorkRefusal, signal?: AbortSignal) {
+    const reader = this.#host.readerOf(given);
+    // The size of this queue limits its watches, so that of a reader lasts until the outcome.
+    const options = reader ? { ...given, withoutOutcome: false, waiter: undefined } : given;
+    const { contract, options: settings } = this.#host.prepared();
+    const contractTag = contractTagOf(contract.work);
+    const mayExist = options.origin !== undefined || settings.queue.durability !== "memory";
+    return new Promise<AddResult>((resolve) => {
+      const call = this.#host.calls.open((reply) => {
+        if (reply.kind !== "added") resolve(refusalOf(reply, mayExist ? uncommitted : noReply));
+        else resolve({ ok: true, value: { ticket: reply.ticket, state: reply.state } });
+      }, signal && { signal, onAbort: this.#abandon });
+      this.#host.later({ type: "add", call, request, options, contractTag, refusal });
+    });
+  }
+
+  batch(call: BatchCall, contractTag: number): Promise<Result<Batch>> {
+    return this.#host.batch(call, contractTag);
+  }
+
+  watch(ticket: string, waiter: object): boolean {
+    if (this.#isReplicated) this.#host.later({ type: "watchTicket", ticket, waiter });
+    return this.#isReplicated || this.#host.queue().sequenceOf(ticket) !== undefined;
+  }
+
+  isIssuerOf(ticket: string, { nodeId }: TicketParts): boolean {
+    if (this.#isReplicated) return false;
+    return this.pod.isOrSucceeds(nodeId) || this.#host.queue().sequenceOf(ticket) !== undefined;
+  }
+
+  whyMissing(ticket: string, parts: TicketParts): Refusal {
+    const { pod } = this;
+    if (pod.hasLost(parts)) return lostItem;
+    if (this.#isReplicated) return whyNotInQueue(this.#host.queue(), pod.term?.queueId ?? 0, parts);
+    if (!this.isIssuerOf(ticket, parts)) return lostItem;
+    // Only the process that issued a ticket can verify it.
+    const own = this.#tickets.resolve(ticket, parts);
+    return own.ok || own.refusal === lostItem ? droppedOutcome() : own.refusal;
+  }
+
+  withItem<T>(_ticket: string, act: Action<T>) {
+    return act();
+  }
+
+  withPredecessor<T>(_ticket: string, act: Action<T>) {
+    return act();
+  }
+
+  async list(filter: ItemFilter, page: { limit: number; after: number }) {
+    const value = this.#host.queue().list(filter, page, this.#components.clock.nowMs());
+    return { ok: true, value } as const;
+  }
+
+  bulk(bulk: Bulk): Promise<Result<BulkSlice>> {
+    return this.#host.bulk(bulk);
+  }
+
+  failureGroups(state: "dead" | "delayed"): FailureGroup[] {
+    return state === "dead" ? this.#host.queue().deadGroups() : this.#host.queue().retryGroups();
+  }
+
+  perform(effect: ReplicaEffect): void {
+    if (effect.type === "fillDeclined") this.#warnOfDecline(effect);
+    else void this.#disk?.write(effect).then((written) => this.#host.later(written));
+  }
+
+  async drain(podDrained: Promise<void>): Promise<void> {
+    if (this.#isSaved) return;
+    const { timers, logger } = this.#components;
+    const cancelWarning = timers.after(warnAfterMs, () => {
+      const items = this.#endangeredItems;
+      const remedy = lossRemedies[this.#host.prepared().options.queue.durability];
+      const message = `unfinished items are lost unless they are done in time. ${remedy}`;
+      if (items > 0 && !this.pod.hasSuccessor) logger.warn({ demand: this.#name, items }, message);
+    });
+    await podDrained;
+    cancelWarning();
+  }
+
+  close(code: SystemCode, reason: string): boolean {
+    const { logger } = this.#components;
+    const items = code === "SHUTDOWN" ? this.#endangeredItems : 0;
+    if (items > 0) logger.warn({ demand: this.#name, items }, "unfinished items are lost");
+    if (this.#isReplicated || (this.#disk !== undefined && code === "SHUTDOWN")) return true;
+    this.#host.handle({ type: "close", code, reason });
+    void this.#disk?.clear();
+    return false;
+  }
+
+  /** The issuer of tickets for the queue of the pod's term. */
+  get #tickets(): Tickets {
+    const queueId = this.pod.term?.queueId ?? 0;
+    if (this.#issuer?.queueId !== queueId) {
+      this.#issuer = { queueId, tickets: this.#components.tickets.of(this.#name, queueId) };
+    }
+    return this.#issuer.tickets;
+  }
+
+  /** Whether this is a group of one on a disk that outlives the pod. */
+  get #isSaved(): boolean {
+    const isOnClaim = this.#disk !== undefined && this.#components.isPersistent === true;
+    return isOnClaim && !this.#isReplicated;
+  }
+
+  /** The unfinished items that neither such a disk nor a pod which stays has. */
+  get #endangeredItems(): number {
+    if (!this.#isReplicated) return this.exposure.unsavedItems;
+    return this.pod.unsavedItems(this.#components.clock.nowMs());
+  }
+
+  #openDisk(): LogSlots | undefined {
+    const { openStore, isPersistent = false } = this.#components;
+    const { durability, dedicated } = this.#host.prepared().options.queue;
+    // The producers of a dedicated queue are never sent a replica, and usually have no claim.
+    const hasDisk = durability === "disk" || (dedicated?.storage !== undefined && isPersistent);
+    const store = hasDisk ? openStore?.() : undefined;
+    const uid = (): string => this.#host.prepared().uid ?? "";
+    const demand = { name: this.#name, uid, isGroupOfOne: !this.#isReplicated };
+    return store && new LogSlots(demand, { ...this.#components, store });
+  }
+
+  readonly #abandon = (call: number): void => {
+    this.#host.handle({ type: "addCancelled", call });
+  };
+
+  #warnOfDecline({ charge, memory }: Extract<ReplicaEffect, { type: "fillDeclined" }>): void {
+    const { logger, clock } = this.#components;
+    if (clock.nowMs() < this.#declineWarnAtMs) return;
+    this.#declineWarnAtMs = clock.nowMs() + 60_000;
+    const needed = { heapBytes: charge.heapBytes, totalBytes: charge.totalBytes };
+    logger.warn(
+      { demand: this.#name, needed, others: memory.others, limit: memory.limit },
+      "this pod has no memory for a replica of the queue, and so cannot be its backup. " +
+        "Raise the annotation spillway.dev/memory-limit",
+    );
+  }
+}

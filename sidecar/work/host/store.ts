@@ -1,0 +1,118 @@
+/**
+ * The interface between a `DemandHost` and the place where its items are stored. One engine, the
+ * `DemandQueue`, decides about items in every store, and the host connects it to workers and pods.
+ *
+ * - replica-store.ts has `Memory`, `Disk` and `Replicated`. Its engine has all items.
+ * - table-store.ts has `Postgres`. Its engine has a window on the rows, so this store loads the
+ *   items that a call needs, and replaces the engine's numbers with those of the table.
+ */
+import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Refusal, Result } from "../../refusals/refusal.ts";
+import type { DemandReport } from "../../reports/demand-report.ts";
+import type { Term } from "../../terms/queue-term.ts";
+import type { ItemState, SystemCode } from "../core/item.ts";
+import type { DemandComponents } from "../core/ports.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
+import type { DemandSnapshot, ItemPage, QueueExposure, QueueTally } from "../core/snapshot.ts";
+import type { TicketParts } from "../core/ticket.ts";
+import type { DemandOptions } from "../items/demand-options.ts";
+import type { FailureGroup } from "../items/failure-counts.ts";
+import type { ItemFilter } from "../items/item-filter.ts";
+import type { AddOptions, Bulk, BulkSlice, DemandReply } from "../queue/demand-events.ts";
+import type { DemandQueue } from "../queue/demand-queue.ts";
+import type { QueuePod, QueuePodEffect, QueuePodInput } from "../replication/index.ts";
+import type { TableEffect, TableInput, WindowPod } from "../window/index.ts";
+import type { MemoryLedger } from "./memory-ledger.ts";
+import type { PendingCalls } from "./pending-calls.ts";
+import type { PreparedDemand } from "./work-options.ts";
+
+/** A pod gets the inputs of its host and of its own store, and never those of the other. */
+export type PodInput = QueuePodInput | TableInput;
+export type PodEffect = QueuePodEffect | TableEffect;
+export type ReplicaEffect = Extract<QueuePodEffect, { type: "writeReplica" | "fillDeclined" }>;
+
+/** The pure part of a store, which has the terms and the primary's engine. See `QueuePod`. */
+export interface Pod extends Omit<QueuePod | WindowPod, "take"> {
+  take(input: PodInput, nowMs: number): void;
+}
+
+export type AddResult = Result<{ readonly ticket: string; readonly state: ItemState }>;
+export type Action<T> = () => Result<T> | Promise<Result<T>>;
+
+export interface Store {
+  readonly pod: Pod;
+  /** Whether the items are in a database. Each pod then adds them itself, and they outlast it. */
+  readonly isExternal: boolean;
+  /** Why this pod cannot use the store, as a sentence. */
+  readonly problem?: string | undefined;
+  /** The loss that would occur if this pod and its backup terminated now. */
+  readonly exposure: QueueExposure;
+
+  /** See `ProducerService.add`. @param closed refuses the add, unless it is a repeat. */
+  add(
+    request: Uint8Array,
+    options: AddOptions,
+    closed?: WorkRefusal,
+    signal?: AbortSignal,
+  ): Promise<AddResult>;
+  /** Reads or extends a batch. @param closed why no page may be added. */
+  batch(call: BatchCall, contractTag: number, closed?: WorkRefusal): Promise<Result<Batch>>;
+  /** See `ProducerService.watch`. */
+  watch(ticket: string, waiter: object): boolean;
+
+  /** Whether this pod is a group of one, and the ticket is of its queue. */
+  isIssuerOf(ticket: string, parts: TicketParts): boolean;
+  /** Why the primary does not have an item. */
+  whyMissing(ticket: string, parts: TicketParts): Refusal;
+  /** Runs `act` while the engine has the item of a ticket, if it can have it. */
+  withItem<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
+  /** The same, and the engine also has the item that this one waits for. */
+  withPredecessor<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
+  /** @param page.after the `sequence` of the last item on the page before, or 0. */
+  list(filter: ItemFilter, page: { limit: number; after: number }): Promise<Result<ItemPage>>;
+  /** Counts or changes one slice of the items that match a filter. */
+  bulk(bulk: Bulk): Promise<Result<BulkSlice>>;
+
+  /** This method and the next two complete the numbers of an engine that lacks some items. */
+  report?(own: DemandReport): Partial<DemandReport>;
+  snapshot?(own: DemandSnapshot): DemandSnapshot;
+  tally?(): Partial<QueueTally> | undefined;
+  /** The codes with the most dead items, or with the most that wait for a retry. */
+  failureGroups(state: "dead" | "delayed"): FailureGroup[];
+
+  /** Executes an effect that only its own pod has. */
+  perform(effect: ReplicaEffect | TableEffect): void;
+  /** The pod may have become the primary, or may have ceased to be it. */
+  followTerm?(): void;
+  /** Resolves when the process can end without a loss. */
+  drain(podDrained: Promise<void>): Promise<void>;
+  /** @returns whether the queue may continue elsewhere. Otherwise its items end with `code`. */
+  close(code: SystemCode, reason: string): boolean;
+}
+
+/** The parts of a queue that a store chooses. */
+export interface QueueParts extends Pick<DemandComponents, "tickets" | "scheduledTicket"> {
+  readonly options: DemandOptions;
+}
+
+/** The services of a `DemandHost` for its store. */
+export interface StoreHost {
+  readonly calls: PendingCalls<DemandReply>;
+  readonly ledger: MemoryLedger;
+  /** The Demand's current configuration. */
+  prepared(): PreparedDemand;
+  /** See `DemandHost.queue`. */
+  queue(): DemandQueue;
+  createQueue(queueId: number, parts: QueueParts): DemandQueue;
+  /** The terms of all replicated queues of the node. */
+  terms(): readonly Term[];
+  /** The waiter that awaits the outcome of an add besides its caller. */
+  readerOf(options: AddOptions): object | undefined;
+  /** This method and the next are those of `BatchPump`. */
+  later(input: PodInput): void;
+  handle(input: PodInput): void;
+  /** Runs a bulk call on the items that the engine has. */
+  bulk(bulk: Bulk): Promise<Result<BulkSlice>>;
+  /** Runs a call about a batch that the engine has. */
+  batch(call: BatchCall, contractTag: number): Promise<Result<Batch>>;
+}
