@@ -26,7 +26,7 @@ export default defineConfig({
     testTimeout: 180_000,
     hookTimeout: 120_000,
     projects: [
-      project("unit", ["unit", "sim", "conformance"], sharingProcesses),
+      project("unit", ["unit", "sim", "conformance", "scenarios"], sharingProcesses),
       project("story", ["story"], { ...built, ...alone }),
       project("tidy", ["tidy"], { ...built, ...sharingProcesses }),
       project("component", ["component"], { ...built, ...parallel, ...sharingProcesses }),

@@ -49,7 +49,8 @@ test.each([
 });
 
 test("every test file is in a folder that a script runs", () => {
-  const projects = "unit sim conformance story tidy component integration relief nightly/[a-z]+";
+  const projects =
+    "unit sim conformance scenarios story tidy component integration relief nightly/[a-z]+";
   const ownConfigs = "chart cluster frameworks pods/[a-z-]+";
   const run = new RegExp(`^test/(${`${projects} ${ownConfigs}`.replaceAll(" ", "|")})/`);
   const others = testsIn(/^test\//).filter(({ path }) => !run.test(path));

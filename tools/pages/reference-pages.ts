@@ -13,6 +13,7 @@ import type { SystemCode } from "../../sidecar/work/core/item.ts";
 import { declaredSets } from "../../test/support/prometheus.ts";
 import { top } from "../../test/tidy/tree.ts";
 import { appsPage } from "./apps-page.ts";
+import { pageWithDifferences } from "./difference-tables.ts";
 import { pageWithFigures } from "./figure-tables.ts";
 import { httpApiPage } from "./http-api-page.ts";
 import { table } from "./page-table.ts";
@@ -283,6 +284,7 @@ export async function referencePages(): Promise<Record<string, string>> {
     "docs/images/terminal.svg": terminalPicture(),
     "docs/reference/metrics.md": await metricsPage(),
     "docs/background/performance.md": performancePage(made),
+    "docs/reference/postgres.md": pageWithDifferences("docs/reference/postgres.md", "postgres"),
     "docs/reference/refused-manifests.md": refusedManifestsPage(made),
     "docs/reference/resources.md": resourcesPage(made),
     "docs/runbooks/README.md": runbooksPage(made),

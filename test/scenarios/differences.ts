@@ -1,0 +1,92 @@
+/**
+ * All ways in which a store differs from the default queue. `npm run docs` writes them into the
+ * pages. `lacks` names the default queue's behaviour, for `needs` and `queue.has` in scenarios.
+ */
+export const differences = {
+  postgres: [
+    {
+      subject: "latency",
+      text:
+        "A job that was added in a transaction of yours starts up to 100 ms after the commit. " +
+        "If the Demand has been idle for a minute, it takes up to 1 s.",
+    },
+    {
+      subject: "ordering keys",
+      text:
+        "A job goes first if its transaction committed before the other one began. Transactions " +
+        "that overlap have no order, unless both lock the same row before they add.",
+    },
+    {
+      subject: "idempotency keys",
+      text:
+        "While an open transaction has added the same key, an add in SQL waits for it, and an " +
+        "add through a sidecar fails with `QUEUE_AWAY` after a second. If one add came in SQL " +
+        "and the other through a sidecar, only their keys are compared, and not their requests.",
+    },
+    {
+      subject: "unique keys",
+      lacks: "unique keys",
+      text: "An add that has one is refused.",
+    },
+    {
+      subject: "finished and dead jobs",
+      lacks: "dropped outcomes",
+      text:
+        "They stay in their rows for their `maxAge`, however many there are. After that, a " +
+        "lookup of their ids gets `UNKNOWN_TICKET`.",
+    },
+    {
+      subject: "size",
+      lacks: "a full queue",
+      text: "Only the disk limits the number of jobs, so no add is refused with `QUEUE_FULL`.",
+    },
+    {
+      subject: "`queue.maxBytes`",
+      text:
+        "It limits only the jobs that the primary has in memory, including the running ones. A " +
+        "value above 64 MiB has the same effect as 64 MiB.",
+    },
+    {
+      subject: "counts",
+      text:
+        "The counts of `spillway status` and of the metrics are a second old. With millions of " +
+        "rows they are up to a few minutes old, and `status` then says how old. The call " +
+        "`counts` of a client reads the rows.",
+    },
+    {
+      subject: "filters",
+      text:
+        "An index finds the jobs of a batch, and those of a state or a kind that has fewer than " +
+        "10,000 rows. Any other filter scans the table. A list that finds no full page in about " +
+        "10 s fails with `QUEUE_AWAY`, so narrow its filter.",
+    },
+    {
+      subject: "batches",
+      text:
+        "A parent can add a page of children while there is no primary. A page is never refused " +
+        "for lack of room, because only the disk limits the queue.",
+    },
+  ],
+  "python-test-mode": [
+    {
+      subject: "idempotency and unique keys",
+      lacks: "merged adds",
+      text: "They are checked and recorded, but each add is a job of its own.",
+    },
+    {
+      subject: "running jobs",
+      lacks: "running items",
+      text:
+        "Functions run one at a time, inside `run`, `advance` or a wait for a result. The test " +
+        "itself never sees a job that runs.",
+    },
+  ],
+} as const;
+
+type Store = keyof typeof differences;
+
+export type Difference = Extract<(typeof differences)[Store][number], { lacks: string }>["lacks"];
+
+export function lackedBy(store: Store): Difference[] {
+  return differences[store].flatMap((it) => ("lacks" in it ? [it.lacks] : []));
+}

@@ -1,0 +1,8 @@
+/** The scenarios on the default queue's engine. */
+import { LocalFixture } from "./rig/local-fixture.ts";
+import { testScenarios } from "./subjects.ts";
+
+testScenarios({
+  lacks: ["sql", "restart"],
+  open: (setup, scenario) => LocalFixture.open(setup, scenario),
+});

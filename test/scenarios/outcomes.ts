@@ -1,0 +1,70 @@
+/** The ways in which an item ends, and what its producer and its worker learn. */
+import { expect } from "vitest";
+import { hourMs, Subject } from "./rig/scenario.ts";
+
+export const outcomes = new Subject("outcomes");
+
+outcomes.scenario("a result comes back, also an empty or a large one", async (queue) => {
+  for (const result of [null, "", "aé😀z".repeat(2 ** 17)]) {
+    expect(await queue.result(await queue.add({ result }))).toEqual({ result });
+  }
+});
+
+outcomes.scenario(
+  "each of 100 items runs once, and the handler gets its outcome once",
+  { needs: ["handler"], concurrency: 4 },
+  async (queue) => {
+    const tasks = Array.from({ length: 100 }, (_, result) => ({ result }));
+    const ids = await Promise.all(tasks.map((task) => queue.add(task)));
+    expect(await Promise.all(ids.map((id) => queue.result(id)))).toEqual(tasks);
+    // Outcomes are reported in order, so a duplicate would come before that of a later item.
+    const last = await queue.add();
+    await queue.seen("outcome", last);
+    for (const type of ["started", "outcome"] as const) {
+      const reported = queue.events(type).map(({ ticket }) => ticket);
+      expect(reported.toSorted()).toEqual([...ids, last].toSorted());
+    }
+  },
+);
+
+outcomes.scenario("a rejection arrives whole, and is not retried", async (queue) => {
+  const reject = { code: "NO_RATE", message: "No rate for €.", details: { tried: [1, null] } };
+  const id = await queue.add({ reject });
+  expect(await queue.result(id)).toEqual({ error: { ...reject, retryable: false } });
+  expect(queue.events("started")).toHaveLength(1);
+});
+
+outcomes.scenario("a failed attempt is retried, and the attempt number grows", async (queue) => {
+  const id = await queue.add({ failures: 2, result: "at last" });
+  expect(await queue.result(id)).toEqual({ result: "at last" });
+  expect(queue.events("started").map(({ attempt }) => attempt)).toEqual([1, 2, 3]);
+});
+
+outcomes.scenario("cancel ends a waiting item, and no worker gets it", async (queue) => {
+  const id = await queue.add({}, { delayMs: hourMs });
+  expect([await queue.cancel(id), await queue.cancel(id)]).toEqual([true, true]);
+  expect(await queue.result(id)).toEqual({ system: "CANCELLED" });
+  await queue.result(await queue.add());
+  expect(queue.events("started", id)).toEqual([]);
+});
+
+outcomes.scenario(
+  "cancel ends a running item, and its worker is notified",
+  { needs: ["running items"] },
+  async (queue) => {
+    const id = await queue.add({ hang: true });
+    await queue.seen("started", id);
+    expect(queue.events("cancelled")).toEqual([]);
+    await queue.cancel(id);
+    expect(await queue.result(id)).toEqual({ system: "CANCELLED" });
+    await queue.seen("cancelled", id);
+  },
+);
+
+outcomes.scenario("an outcome outlives its pod", { needs: ["restart"] }, async (queue) => {
+  const id = await queue.addInSql({ hang: true, result: 1 });
+  await queue.finish(id);
+  await queue.result(id);
+  await queue.restart(hourMs / 2);
+  expect(await queue.result(id)).toEqual({ result: 1 });
+});

@@ -1,0 +1,136 @@
+import type { Demand, ItemFilter, WorkItemOptions } from "../../../clients/typescript/index.ts";
+import type { ItemState } from "../../../sidecar/work/core/item.ts";
+import type { Json } from "../../support/manifests.ts";
+import type { Driver, DriverEvent, Ending, Task } from "./driver.ts";
+import type { Feature } from "./scenario.ts";
+
+/** The client, the store and the clock of one scenario. */
+export interface Fixture {
+  readonly driver: Driver;
+  nowEpochMs(): number;
+  wait(durationMs: number): Promise<void>;
+  sql?: (text: string, values: unknown[]) => Promise<Json[]>;
+  restart?: (downMs: number) => Promise<void>;
+  close(): Promise<void>;
+}
+
+const pollMs = 50;
+const maxPolls = 1_200;
+
+/** The Demand of one scenario, which has one worker. */
+export class Queue {
+  readonly name: string;
+  readonly lookup = this.#method("lookup");
+  readonly list = this.#method("list");
+  readonly cancel = this.#method("cancel");
+  readonly cancelMany = this.#method("cancelMany");
+  readonly redriveMany = this.#method("redriveMany");
+  readonly discardMany = this.#method("discardMany");
+  readonly pause = this.#method("pause");
+  readonly resume = this.#method("resume");
+  readonly lookupBatch = this.#method("lookupBatch");
+  readonly #fixture: Fixture;
+  readonly #events: readonly DriverEvent[];
+  readonly #lacks: readonly Feature[];
+
+  constructor(name: string, fixture: Fixture, events: DriverEvent[], lacks: readonly Feature[]) {
+    this.name = name;
+    this.#fixture = fixture;
+    this.#events = events;
+    this.#lacks = lacks;
+  }
+
+  /** A scenario asks this to expect either side of an entry of differences.ts. */
+  has(feature: Feature): boolean {
+    return !this.#lacks.includes(feature);
+  }
+
+  /** @returns the item's id. */
+  add(task: Task = {}, options: WorkItemOptions = {}): Promise<string> {
+    return this.#fixture.driver.call("add", task, options);
+  }
+
+  /** Adds through `spillway.add`, and commits. It needs the feature `sql`. */
+  addInSql(task: Task = {}, options: WorkItemOptions = {}): Promise<string> {
+    const query = async (text: string, values: unknown[]) => ({
+      rows: await this.sql(text, ...values),
+    });
+    return this.#fixture.driver.call("addInTransaction", { query }, task, options);
+  }
+
+  /** Waits for the end of an item. */
+  result(id: string): Promise<Ending> {
+    return this.#fixture.driver.call("result", id);
+  }
+
+  /** Waits until an item with `hang` runs, and lets it go on. */
+  async finish(id: string): Promise<void> {
+    await this.seen("started", id);
+    await this.#fixture.driver.call("finish", id);
+  }
+
+  /** @returns the counts that are not 0. */
+  async counts(filter: ItemFilter = {}): Promise<Partial<Record<ItemState, number>>> {
+    const counts: object = await this.#fixture.driver.call("counts", filter);
+    return Object.fromEntries(Object.entries(counts).filter(([, count]) => count > 0));
+  }
+
+  /** @returns the ids of the first page of a list. */
+  async ids(filter: ItemFilter = {}): Promise<string[]> {
+    return (await this.list(filter)).items.map(({ id }) => id);
+  }
+
+  /** The name of the task of each attempt so far, in order. Tasks without a name are left out. */
+  get started(): string[] {
+    return this.events("started").flatMap(({ name }) => name ?? []);
+  }
+
+  events(type: DriverEvent["type"], id?: string): DriverEvent[] {
+    return this.#events.filter((it) => it.type === type && it.ticket === (id ?? it.ticket));
+  }
+
+  /** Waits for the first such event. */
+  seen(type: DriverEvent["type"], id: string): Promise<DriverEvent> {
+    return this.until(() => this.events(type, id)[0]);
+  }
+
+  /** Waits until an item is in this state. */
+  async reaches(id: string, state: ItemState): Promise<void> {
+    await this.until(async () => (await this.lookup(id))?.state === state);
+  }
+
+  /** Lets time pass until the probe returns neither false nor undefined. */
+  async until<T>(probe: () => T | Promise<T>): Promise<Exclude<T, false | undefined>> {
+    for (let polls = 0; polls < maxPolls; polls++) {
+      const found = await probe();
+      if (found !== false && found !== undefined) return found as Exclude<T, false | undefined>;
+      await this.wait(pollMs);
+    }
+    throw new Error(`This has not come true within a minute: ${String(probe)}`);
+  }
+
+  get nowEpochMs(): number {
+    return this.#fixture.nowEpochMs();
+  }
+
+  /** Lets time pass. Without the feature `clock`, any longer time may pass. */
+  wait(durationMs: number): Promise<void> {
+    return this.#fixture.wait(durationMs);
+  }
+
+  /** Runs a statement as the owner of the schema. @returns its rows. */
+  sql(text: string, ...values: unknown[]): Promise<Json[]> {
+    if (this.#fixture.sql === undefined) throw new Error("The scenario must need `sql`.");
+    return this.#fixture.sql(text, values);
+  }
+
+  /** Kills the node, and starts another after this time. A long time costs no more than a short. */
+  restart(downMs = 0): Promise<void> {
+    if (this.#fixture.restart === undefined) throw new Error("The scenario must need `restart`.");
+    return this.#fixture.restart(downMs);
+  }
+
+  #method<Name extends keyof Demand & string>(name: Name): Demand<Task>[Name] {
+    return ((...args: Json[]) => this.#fixture.driver.call(name, ...args)) as Json;
+  }
+}
