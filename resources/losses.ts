@@ -100,7 +100,7 @@ export function formatItemLoss(demand: string, loss: Omit<ItemLoss, "start">): s
     OldReplica:
       `The Demand ${demand} may have lost some of ${what}: its primary ${pod} ended at ${time}, ` +
       "and no backup was left. The queue continues from an older replica, so the latest items are " +
-      "missing, and finished ones may run again.",
+      "missing, and finished or cancelled ones may run again.",
   };
   return messages[cause];
 }

@@ -76,7 +76,7 @@ export interface PodReport {
   readonly isStopping?: boolean;
   /** The replica is on a disk that outlives the pod. A Demand has `diskCount` such pods or none. */
   readonly hasDisk?: boolean;
-  /** The pod has drained, and will never act for a queue again. It counts as ended. */
+  /** The pod has drained. It counts as ended, unless a term `recalls` it. */
   readonly hasLeft?: boolean;
   /** The dead items of the queue that the pod closed when it left. It had no unfinished ones. */
   readonly deadItems?: number;
@@ -186,11 +186,10 @@ export function reviewTerm(review: DemandReview): TermDecision | undefined {
   // A pod may have been filled and proposed since its last report that has arrived.
   const isFinal = current === undefined || heard.every(({ report }) => report?.isFinal);
   if (!(isComplete && isFinal) && review.waitedMs < reportsWaitMs) return undefined;
-  return nameFittest(
-    heard.filter(({ isEligible }) => isEligible).sort(byFitness),
-    current,
-    queueId,
-  );
+  // A pod that has left, and has not responded to the end of the members, has probably ended too.
+  const present = heard.filter(({ report }) => report?.hasLeft !== true || report.isFinal);
+  const candidates = present.filter(({ isEligible }) => isEligible).sort(byFitness);
+  return nameFittest(candidates, current, queueId);
 }
 
 /** @param candidates the fittest first. */

@@ -91,6 +91,16 @@ export function noticeFor(nodeId: NodeId, notice: TermNotice): TermNotice {
 }
 
 /**
+ * Whether the term makes a pod that has left the primary of a new queue, which begins with that
+ * pod's old replica. @param report is from before the pod has heard of the term.
+ */
+export function recalls(term: Term | undefined, pod: Member, report: PodReport): boolean {
+  if (term === undefined || report.hasLeft !== true || report.replica === undefined) return false;
+  const followsLoss = term.queueId !== report.term?.queueId && term.finishedSince === undefined;
+  return followsLoss && isSameMember(term.primary, pod);
+}
+
+/**
  * After each input, and at `nextDeadlineMs`, call `decide`. Store its term with a
  * compare-and-set on `term`, call `stored`, and then send `notice()` to the pods (`noticeFor`).
  */
@@ -139,6 +149,7 @@ export class TermAuthority {
   /** Gives the term that is in the store now. */
   stored(term: Term | undefined): void {
     if (term !== undefined && isLaterTerm(term, this.#term)) this.#reviewSinceMs = undefined;
+    if (term?.queueId !== this.#term?.queueId) this.#farewell = undefined;
     this.#term = term;
   }
 
@@ -170,8 +181,9 @@ export class TermAuthority {
    *   is the primary and has ended.
    */
   heard(from: Member, status: PodStatus): void {
-    const { hasLeft, deadItems = 0 } = status.report;
-    if (hasLeft && isSameMember(from, this.#term?.primary)) this.#farewell = { from, deadItems };
+    if (this.#hasLeft(from, status.report) && isSameMember(from, this.#term?.primary)) {
+      this.#farewell = { from, deadItems: status.report.deadItems ?? 0 };
+    }
     this.#statuses.set(from.nodeId, { ...status, from });
   }
 
@@ -205,7 +217,7 @@ export class TermAuthority {
     this.#reviewSinceMs ??= nowMs;
     const closing = current && this.#close(current, nowMs);
     if (closing !== undefined) return closing;
-    const pods = this.#allPods().map((pod) => {
+    const pods = [...this.#allPods(), ...this.#recallable()].map((pod) => {
       const cannotReport = pod.isStandby === true && !this.#term?.standbys?.includes(pod.nodeId);
       return { ...pod, report: this.#reportOf(pod) ?? (cannotReport ? unasked : undefined) };
     });
@@ -256,6 +268,7 @@ export class TermAuthority {
     const mayContinue =
       this.#facts.hasDisks === true ||
       this.awaitsSelector(nowMs) ||
+      this.#recallable().length > 0 ||
       this.#allPods().some(({ isEligible, state }) => isEligible && state !== "ended");
     return mayContinue ? undefined : { term, cause: "abandoned" };
   }
@@ -283,6 +296,18 @@ export class TermAuthority {
   #reportOf(pod: Member): PodReport | undefined {
     const status = this.#statuses.get(pod.nodeId);
     return isSameMember(status?.from, pod) ? status?.report : undefined;
+  }
+
+  #hasLeft(pod: Member, report = this.#reportOf(pod)): boolean {
+    return report?.hasLeft === true && !recalls(this.#term, pod, report);
+  }
+
+  /** The pods that have left, but still have an old replica of a queue that was not finished. */
+  #recallable(): DemandPod[] {
+    if (this.#current === undefined || this.#current.isClosed === true) return [];
+    return [...this.#pods, ...this.#standbys()]
+      .filter((it) => it.state !== "ended" && this.#hasLeft(it) && this.#reportOf(it)?.replica)
+      .map((it) => ({ ...it, state: "stopping" }));
   }
 
   /** A pod may know before the API server that it is stopping. */
@@ -321,7 +346,7 @@ export class TermAuthority {
   #allPods(): readonly DemandPod[] {
     const pods = new Map<NodeId, DemandPod>();
     for (const pod of [...this.#pods, ...this.#standbys()]) {
-      if (this.#reportOf(pod)?.hasLeft === true) continue;
+      if (this.#hasLeft(pod)) continue;
       const state = this.#stateOf(pod);
       pods.set(pod.nodeId, state === pod.state ? pod : { ...pod, state });
     }

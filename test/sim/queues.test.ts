@@ -4,6 +4,7 @@
  */
 import { expect, test } from "vitest";
 import { runGroupOfOneSimulation } from "./queues/group-of-one-scenario.ts";
+import { runManyDemandsSimulation } from "./queues/many-demands-scenario.ts";
 import { runReplicationSimulation } from "./replication/scenario.ts";
 
 test("groups of one keep their promises through the stops and faults of 12 seeds", () => {
@@ -63,6 +64,10 @@ test("a stopping backup does not wait for the fill of a pod that has ended", () 
 
 test("a lease may lapse at a worker that is cut off with a backup that was just replaced", () => {
   expect(runReplicationSimulation(731_341).violation).toBeUndefined();
+});
+
+test("many Demands on a slow connection are copied once, the small ones first", () => {
+  for (const seed of [1, 4]) expect(runManyDemandsSimulation(seed).violation).toBeUndefined();
 });
 
 test("the same seed gives the same run", () => {

@@ -132,6 +132,7 @@ export function readChanges(from: WireReader, end: number): pb.Changes {
 
 export function writeConfirmed(to: WireWriter, it: Init<pb.Confirmed>): number {
   const end = to.size;
+  if (it.isDeclined !== undefined && it.isDeclined !== false) to.bool(48, it.isDeclined);
   if (it.others !== undefined) to.uint32(42, writeCharge(to, it.others));
   if (it.limit !== undefined) to.uint32(34, writeCharge(to, it.limit));
   if (it.index !== undefined && it.index !== 0) to.double(25, it.index);
@@ -141,14 +142,15 @@ export function writeConfirmed(to: WireWriter, it: Init<pb.Confirmed>): number {
 }
 
 export function readConfirmed(from: WireReader, end: number): pb.Confirmed {
-  from.count(5);
-  const it: pb.Confirmed = { $typeName: "spillway.queues.v1.Confirmed", primarySince: 0, stream: 0, index: 0, limit: undefined, others: undefined };
+  from.count(6);
+  const it: pb.Confirmed = { $typeName: "spillway.queues.v1.Confirmed", primarySince: 0, stream: 0, index: 0, limit: undefined, others: undefined, isDeclined: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.primarySince = from.double(); break;
     case 16: it.stream = from.uint32(); break;
     case 25: it.index = from.double(); break;
     case 34: it.limit = readCharge(from, from.end()); break;
     case 42: it.others = readCharge(from, from.end()); break;
+    case 48: it.isDeclined = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

@@ -78,7 +78,8 @@ export class DemandHost implements ChannelHandler {
   readonly #earlierTotals = new EarlierTotals();
   readonly #slabs = new SlabAllocator();
   readonly #calls = new PendingCalls<DemandReply>();
-  readonly #drained = Promise.withResolvers<void>();
+  #drained = Promise.withResolvers<void>();
+  #drainState: "pending" | "done" | "recalled" = "pending";
   #prepared: PreparedDemand;
   /** The term as of the last tick. */
   #lastTerm: Term | undefined;
@@ -166,6 +167,11 @@ export class DemandHost implements ChannelHandler {
 
   get term(): Term | undefined {
     return this.#pod.term;
+  }
+
+  /** Whether the pod had drained, and has been given a queue again, so that it must drain again. */
+  get isRecalled(): boolean {
+    return this.#drainState === "recalled";
   }
 
   get isPrimary(): boolean {
@@ -564,12 +570,22 @@ export class DemandHost implements ChannelHandler {
     this.history.record({ ...tally, ...this.store.tally?.() }, times, wallClock.nowEpochMs());
     onItemTimes?.(this.name, times);
     if (!this.isReplicated) return;
-    if (this.#pod.isDrained) this.#drained.resolve();
+    this.#followDrain();
     if (!this.#hasMissingItems) return;
     this.#hasMissingItems = false;
     // Their waiters look them up, and so learn why.
     this.#events.itemsMissing();
     this.outcomes.notifyMissing();
+  }
+
+  #followDrain(): void {
+    if (this.#pod.isDrained) {
+      this.#drainState = "done";
+      this.#drained.resolve();
+    } else if (this.#drainState === "done" && this.#pod.phase !== "forwarder") {
+      this.#drainState = "recalled";
+      this.#drained = Promise.withResolvers();
+    }
   }
 
   #perform(effect: PodEffect): void {

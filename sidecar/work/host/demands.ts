@@ -321,9 +321,13 @@ export class Demands {
     for (const host of this.#hosts.values()) host.stopping();
   }
 
-  /** Stops accepting items. Resolves when the pod can end without a loss. */
-  async drain(): Promise<void> {
-    await Promise.all([...this.#hosts.values()].map((host) => host.drain()));
+  /** Stops accepting items. Resolves after `others`, when the pod can end without a loss. */
+  async drain(others?: Promise<void>): Promise<void> {
+    let hosts = [...this.#hosts.values()];
+    do {
+      await Promise.all([others, ...hosts.map((host) => host.drain())]);
+      hosts = [...this.#hosts.values()].filter((host) => host.isRecalled);
+    } while (hosts.length > 0);
   }
 
   close(reason: string): void {

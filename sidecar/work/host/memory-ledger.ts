@@ -7,6 +7,7 @@ import {
   noCharge,
   type PodMemory,
 } from "../core/memory-charge.ts";
+import { FillBudget } from "../replication/index.ts";
 import type { HostComponents } from "./host-components.ts";
 
 /**
@@ -35,6 +36,8 @@ export function chargeLimit({ limitBytes, heapLimitBytes }: MemoryLimits): Charg
 }
 
 export class MemoryLedger {
+  /** It limits the records that are on their way to new backups, which no charge includes. */
+  readonly fillBudget = new FillBudget();
   readonly #components: Pick<HostComponents, "self" | "memory">;
   readonly #charges = new Map<string, Charge>();
   #sum = noCharge;

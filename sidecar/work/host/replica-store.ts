@@ -13,7 +13,7 @@ import { isOneQueue } from "../items/demand-options.ts";
 import type { FailureGroup } from "../items/failure-counts.ts";
 import type { ItemFilter } from "../items/item-filter.ts";
 import type { AddOptions, Bulk, BulkSlice } from "../queue/demand-events.ts";
-import { QueuePod } from "../replication/index.ts";
+import { QueuePod, type QueuePodComponents } from "../replication/index.ts";
 import type { HostComponents } from "./host-components.ts";
 import { noReply, uncommitted, whyNotInQueue } from "./host-refusals.ts";
 import { LogSlots } from "./log-slots.ts";
@@ -37,6 +37,7 @@ export class ReplicaStore implements Store {
   readonly #name: string;
   readonly #isReplicated: boolean;
   readonly #disk: LogSlots | undefined;
+  readonly #fills: NonNullable<QueuePodComponents["fills"]>;
   #issuer: { readonly queueId: number; readonly tickets: Tickets } | undefined;
   #declineWarnAtMs = -Infinity;
 
@@ -50,12 +51,15 @@ export class ReplicaStore implements Store {
     this.#name = host.prepared().name;
     this.#isReplicated = isOneQueue(options());
     this.#disk = this.#openDisk();
+    const onTurn = (): void => host.later({ type: "fillTurn" });
+    this.#fills = { budget: host.ledger.fillBudget, onTurn };
     this.pod = new QueuePod(
       {
         self: { nodeId: self.nodeId, incarnation: self.incarnation },
         random,
         isGroupOfOne: !this.#isReplicated,
         spread: { demand: this.#name, terms: () => host.terms() },
+        fills: this.#fills,
         options,
         memory: () => host.ledger.memoryFor(this.#name),
         createQueue: (id) => host.createQueue(id, { options: options(), tickets: tickets() }),
@@ -155,6 +159,7 @@ export class ReplicaStore implements Store {
     const { logger } = this.#components;
     const items = code === "SHUTDOWN" ? this.#endangeredItems : 0;
     if (items > 0) logger.warn({ demand: this.#name, items }, "unfinished items are lost");
+    this.#fills.budget.set(this.#fills, []);
     if (this.#isReplicated || (this.#disk !== undefined && code === "SHUTDOWN")) return true;
     this.#host.handle({ type: "close", code, reason });
     void this.#disk?.clear();

@@ -13,6 +13,7 @@ import type { DemandQueue } from "../queue/demand-queue.ts";
 import { countErrorChars } from "../items/item-attempts.ts";
 import { maxExcerptBytes } from "../core/limits.ts";
 import type { PodMemory } from "../core/memory-charge.ts";
+import type { Fill, FillBudget } from "./fill-budget.ts";
 import { chargeToMessage } from "./pod-messages.ts";
 import { recordAt } from "./replica-log.ts";
 
@@ -30,6 +31,9 @@ const maxInFlightMessages = 2;
 
 /** A fill must not block the primary. Each confirmation causes another tick, which sends more. */
 const maxMessagesPerTick = 2;
+
+/** A larger fill takes turns with those of other Demands (fill-budget.ts). */
+const maxSmallFillBytes = 65_536;
 
 /** The size of a record without its payloads and error strings. */
 const recordOverheadBytes = 200;
@@ -56,7 +60,15 @@ export interface Heartbeat {
   readonly isQuiescent: boolean;
 }
 
-export class BackupStream {
+interface StreamStart {
+  readonly queue: DemandQueue;
+  readonly tick: number;
+  readonly budget: FillBudget;
+  /** The version of the pod's own replica, if the queue has not changed since. */
+  readonly base: QueueVersion | undefined;
+}
+
+export class BackupStream implements Fill {
   readonly peer: Member;
   readonly number: number;
   phase: StreamPhase = { name: "filling" };
@@ -65,11 +77,16 @@ export class BackupStream {
   /** As of the pod's last confirmation. */
   memory: PodMemory | undefined;
   /** The changed items that are not sent yet, in the order of their first change. */
-  readonly #unsent: Set<number>;
+  #unsent: Set<number>;
   /** The large request in the last record that was sent for a sequence. */
   readonly #sentRequests = new ChurnMap<number, Uint8Array>();
   /** How many of the records that the queue had at the start are not sent yet. */
   #unfilled: number;
+  /** The average size of those records. */
+  readonly #recordBytes: number;
+  /** A large fill sends no records before the pod has confirmed its first message. */
+  #fill: "small" | "offered" | "accepted" | "begun";
+  readonly #budget: FillBudget;
   readonly #base: Version | undefined;
   /** Retained, because a new connection must carry them again. */
   readonly #inFlight: Changes[] = [];
@@ -79,22 +96,39 @@ export class BackupStream {
   #lastIndex = 0;
   #lastTick: number;
   #sentTick = -1;
-  #silentSinceMs = Infinity;
+  #waitsSinceMs = Infinity;
   #hasQuiesced = false;
 
-  /** @param start.base the version of the pod's own replica, if the queue has not changed since. */
-  constructor(
-    peer: Member,
-    number: number,
-    start: { readonly queue: DemandQueue; readonly tick: number; readonly base?: QueueVersion },
-  ) {
-    const { queue, tick, base } = start;
+  constructor(peer: Member, number: number, { queue, tick, budget, base }: StreamStart) {
     this.peer = peer;
     this.number = number;
     this.#lastTick = tick;
     this.#base = base && versionMessage(base);
     this.#unsent = new Set(base === undefined ? queue.sequences() : []);
     this.#unfilled = this.#unsent.size;
+    const payloadBytes = queue.charge.totalBytes - queue.charge.heapBytes;
+    this.#recordBytes = recordOverheadBytes + payloadBytes / Math.max(1, this.#unfilled);
+    this.#fill = this.#unfilled * this.#recordBytes > maxSmallFillBytes ? "offered" : "small";
+    this.#budget = budget;
+  }
+
+  /** Whether it is a large fill that the pod has accepted, so that much work may be invested. */
+  get isLarge(): boolean {
+    return this.#fill === "accepted" || this.#fill === "begun";
+  }
+
+  /** Whether it is a large fill that has not arrived completely. */
+  get usesBudget(): boolean {
+    return this.#fill !== "small" && !this.#isFilled;
+  }
+
+  get inFlightBytes(): number {
+    return this.#inFlightBytes;
+  }
+
+  get rank(): number {
+    if (!this.isLarge || this.#unfilled <= 0) return Infinity;
+    return this.isNeeded ? 0 : this.#unfilled * this.#recordBytes;
   }
 
   /** Whether the pod may take over, so that only a new term lets the primary do without it. */
@@ -103,8 +137,13 @@ export class BackupStream {
   }
 
   /** Since when a confirmation is due and none has come. Infinity if none is due. */
+  get waitsSinceMs(): number {
+    return this.#waitsSinceMs;
+  }
+
+  /** The same, but a fill of any Demand that advances ends the silence too. */
   get silentSinceMs(): number {
-    return this.#silentSinceMs;
+    return this.#budget.silentSinceMs(this.peer, this.#waitsSinceMs);
   }
 
   /** Whether the backup has confirmed that it expects no heartbeats. */
@@ -135,10 +174,8 @@ export class BackupStream {
     { nowMs, heartbeat }: { readonly nowMs: number; readonly heartbeat: Heartbeat | undefined },
   ): Changes[] {
     const first = this.#inFlight.length;
-    while (this.#unsent.size > 0 && this.#inFlightBytes < maxInFlightBytes) {
-      if (this.#inFlight.length - first >= maxMessagesPerTick) break;
-      const isFull = this.#unsent.size >= messageLimits.records;
-      if (this.#batches.size >= maxInFlightMessages && !isFull) break;
+    while (this.#inFlight.length - first < maxMessagesPerTick && this.#maySendRecords) {
+      if (this.#fill === "accepted") this.#beginFill(queue);
       const { records, bytes } = this.#takeBatch(queue, nowMs);
       this.#add(records, queue, version);
       this.#batches.set(this.#lastIndex, { bytes, isFilling: this.#unfilled > 0 });
@@ -149,7 +186,10 @@ export class BackupStream {
     if (isDue && this.#unsent.size === 0 && this.#inFlight.length < maxInFlightMessages) {
       this.#add([], queue, version, heartbeat);
     }
-    if (first === 0 && this.#inFlight.length > 0) this.#silentSinceMs = nowMs;
+    // A fill that has no turn sends its offer, and then heartbeats.
+    const isWaiting = this.#unfilled > 0 && this.#inFlight.length === 0;
+    if (isWaiting && (heartbeat || this.#fill === "offered")) this.#add([], queue, version);
+    if (first === 0 && this.#inFlight.length > 0) this.#waitsSinceMs = nowMs;
     return this.#inFlight.slice(first);
   }
 
@@ -158,20 +198,39 @@ export class BackupStream {
     const count = index - (this.#lastIndex - this.#inFlight.length);
     if (!(count > 0)) return;
     for (const { index: sent, records, version } of this.#inFlight.splice(0, count)) {
-      this.#inFlightBytes -= this.#batches.get(sent)?.bytes ?? 0;
+      const batch = this.#batches.get(sent);
+      if (batch?.isFilling === true) this.#budget.progressed(this.peer.nodeId, nowMs);
+      this.#inFlightBytes -= batch?.bytes ?? 0;
       this.#batches.delete(sent);
       if (records?.isCaughtUp === true && version !== undefined) this.confirmedTick = version.tick;
     }
-    this.#silentSinceMs = this.#inFlight.length === 0 ? Infinity : nowMs;
-    const [oldest] = this.#batches.values();
-    const isFilled = this.#unfilled <= 0 && oldest?.isFilling !== true;
+    this.#waitsSinceMs = this.#inFlight.length === 0 ? Infinity : nowMs;
+    if (this.#fill === "offered") this.#fill = "accepted";
     // Effects wait only from now on, so that a pod that never responds holds nothing up.
-    if (this.phase.name === "filling" && isFilled) {
+    if (this.phase.name === "filling" && this.#isFilled) {
       this.phase = { name: "catchingUp", tick: this.#lastTick };
     }
     if (this.phase.name === "catchingUp" && this.confirmedTick >= this.phase.tick) {
       this.phase = { name: "complete" };
     }
+  }
+
+  get #isFilled(): boolean {
+    const [oldest] = this.#batches.values();
+    return this.#unfilled <= 0 && oldest?.isFilling !== true;
+  }
+
+  get #maySendRecords(): boolean {
+    if (this.#fill !== "small" && this.#unfilled > 0) return this.#budget.maySend(this);
+    if (this.#unsent.size === 0 || this.#inFlightBytes >= maxInFlightBytes) return false;
+    return this.#batches.size < maxInFlightMessages || this.#unsent.size >= messageLimits.records;
+  }
+
+  /** The changes during the wait for a turn become part of the fill, for which nothing waits. */
+  #beginFill(queue: DemandQueue): void {
+    this.#fill = "begun";
+    this.#unsent = new Set(queue.sequences());
+    this.#unfilled = this.#unsent.size;
   }
 
   /** Takes the records for one message, in the order of their changes. */

@@ -1,4 +1,5 @@
 /** One queue for a whole Demand. queue-pod.ts explains the protocol. */
+export { FillBudget } from "./fill-budget.ts";
 export { ForwardedAdds } from "./forwarded-adds.ts";
 export { Forwarder, type ForwarderComponents } from "./forwarder.ts";
 export type { Outgoing, PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";

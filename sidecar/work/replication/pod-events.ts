@@ -50,6 +50,8 @@ export type QueuePodInput =
   | { readonly type: "podDisconnected"; readonly nodeId: NodeId; readonly only?: "ours" | "theirs" }
   | { readonly type: "podMessage"; readonly from: Member; readonly message: PodMessage }
   | ReplicaWritten
+  /** A fill may send now, because those of other Demands have made room. */
+  | { readonly type: "fillTurn" }
   /** Only for a group of one. A closed queue is not written any more. */
   | Extract<DemandInput, { readonly type: "close" }>
   /** This pod is stopping. Its program may still add items. */

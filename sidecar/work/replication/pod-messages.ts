@@ -1,7 +1,8 @@
-/** Converts terms and charges to their messages, and splits long lists into messages. */
+/** Makes the messages of terms, charges and confirmations, and splits long lists into messages. */
 import { create } from "@bufbuild/protobuf";
 import {
   type Charge as ChargeMessage,
+  type Confirmed,
   type Term as TermMessage,
   TermSchema,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
@@ -17,6 +18,11 @@ export function termToMessage(term: Term): TermMessage {
 
 export function chargeToMessage(charge: Charge): ChargeMessage {
   return { $typeName: "spillway.queues.v1.Charge", ...charge };
+}
+
+export function confirmedMessage(primarySince: number, stream: number, index: number): Confirmed {
+  const $typeName = "spillway.queues.v1.Confirmed";
+  return { $typeName, primarySince, stream, index, isDeclined: false };
 }
 
 /** Splits a list, in order, into parts that each fit in a message. */

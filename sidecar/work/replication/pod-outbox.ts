@@ -1,5 +1,6 @@
 /** The effects of a `QueuePod`'s tick: its messages, its requests for a term, and its replies. */
 import type {
+  Changes,
   PodMessage,
   Term as TermMessage,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
@@ -11,7 +12,7 @@ import {
   type TermRequest,
 } from "../../terms/queue-term.ts";
 import type { PodMessageKind, QueuePodEffect } from "./pod-events.ts";
-import { termToMessage } from "./pod-messages.ts";
+import { confirmedMessage, termToMessage } from "./pod-messages.ts";
 import type { PrimaryEffect } from "./primary.ts";
 
 const probe = { case: "probe", value: { $typeName: "spillway.queues.v1.Probe" } } as const;
@@ -72,6 +73,12 @@ export class PodOutbox {
   /** Tells a pod that this one is alive, and which term it knows. */
   sendAlive(to: NodeId, nowMs: number): void {
     this.send(to, alive, nowMs);
+  }
+
+  /** Tells a primary to try another pod. */
+  decline(to: NodeId, { version, records }: Changes, nowMs: number): void {
+    const response = confirmedMessage(version?.primarySince ?? 0, records?.stream ?? 0, 0);
+    this.send(to, { case: "confirmed", value: { ...response, isDeclined: true } }, nowMs);
   }
 
   /** Tells the backup that this pod is about to be its primary. */

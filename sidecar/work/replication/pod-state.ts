@@ -3,6 +3,7 @@ import type { Member, QueueVersion, Term } from "../../terms/queue-term.ts";
 import type { PodMemory } from "../core/memory-charge.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
+import type { FillBudget, FillOwner } from "./fill-budget.ts";
 import type { ForwarderComponents } from "./forwarder.ts";
 import type { QueuePodInput } from "./pod-events.ts";
 import type { Primary } from "./primary.ts";
@@ -55,6 +56,8 @@ export interface QueuePodComponents extends ForwarderComponents {
   readonly isGroupOfOne?: boolean;
   /** @default the pod has no other Demands */
   readonly spread?: SpreadComponents | undefined;
+  /** @default the pod has no other Demands */
+  readonly fills?: FillOwner & { readonly budget: FillBudget };
   /** The pod's memory. `isCritical`: it is short for other reasons. @default it has no limit */
   readonly memory?: () => (PodMemory & { readonly isCritical: boolean }) | undefined;
   /** How many records a tick converts between queue and replica. @default 250 */

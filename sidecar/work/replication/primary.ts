@@ -9,14 +9,18 @@ import type { DemandQueue } from "../queue/demand-queue.ts";
 import { HeldEffects, stallMs } from "../queue/held-effects.ts";
 import { pageBytes } from "../queue/item-validation.ts";
 import { BackupStream, type Heartbeat } from "./backup-stream.ts";
+import type { Fill, FillBudget } from "./fill-budget.ts";
 import { ForwardedAdds } from "./forwarded-adds.ts";
 import type { Outgoing, PrimaryInput } from "./pod-events.ts";
 import { recordAt, type ReplicaLog } from "./replica-log.ts";
 import type { Move } from "./spread.ts";
 import { patience, replacementWaitMs, type Witnesses } from "./witnesses.ts";
 
-/** A pod that stayed silent while it was filled is not tried again for this long. */
+/** A pod that has declined a fill, or stayed silent, is not tried again for this long. */
 const cooldownMs = 10_000;
+
+/** A large fill would begin again from nothing, so it outlasts the pauses of a busy node. */
+const largeFillPatienceMs = 10_000;
 
 export type PrimaryEffect = DemandEffect | Outgoing;
 
@@ -25,6 +29,7 @@ interface PrimaryComponents {
   readonly log: ReplicaLog | undefined;
   readonly isGroupOfOne: boolean;
   readonly memory: () => PodMemory | undefined;
+  readonly budget: FillBudget;
 }
 
 export class Primary {
@@ -36,6 +41,7 @@ export class Primary {
   readonly #log: ReplicaLog | undefined;
   readonly #isGroupOfOne: boolean;
   readonly #memory: () => PodMemory | undefined;
+  readonly #budget: FillBudget;
   readonly #held: HeldEffects<Outgoing>;
   readonly #cooldownsUntilMs = new Map<NodeId, number>();
   #streams: BackupStream[] = [];
@@ -51,7 +57,7 @@ export class Primary {
   /** @param start.base the version of the replica that the queue was restored from. */
   constructor(
     queue: DemandQueue,
-    { witnesses, log, isGroupOfOne, memory }: PrimaryComponents,
+    { witnesses, log, isGroupOfOne, memory, budget }: PrimaryComponents,
     start: { readonly term: Term; readonly base: QueueVersion | undefined; readonly nowMs: number },
   ) {
     this.queue = queue;
@@ -62,6 +68,7 @@ export class Primary {
     this.#lastTickMs = start.nowMs;
     this.#isGroupOfOne = isGroupOfOne;
     this.#memory = memory;
+    this.#budget = budget;
     queue.trackChanges(!isGroupOfOne || log !== undefined);
     this.#held = new HeldEffects(queue);
     const { backup } = start.term;
@@ -81,7 +88,13 @@ export class Primary {
 
   /** Since when effects have waited for a backup or for the disk, or Infinity. */
   get waitsSinceMs(): number {
-    return Math.min(this.silentSinceMs, this.#log?.busySinceMs ?? Infinity);
+    let sinceMs = this.#log?.busySinceMs ?? Infinity;
+    for (const it of this.#streams) if (it.isNeeded) sinceMs = Math.min(sinceMs, it.waitsSinceMs);
+    return sinceMs;
+  }
+
+  get largeFills(): readonly Fill[] {
+    return this.#streams.filter((it) => it.usesBudget);
   }
 
   /** Whether the term's backup has confirmed something, and is not silent. */
@@ -118,7 +131,9 @@ export class Primary {
   setTerm(term: Term): void {
     this.#term = term;
     const { backup } = term;
-    this.#streams = this.#streams.filter(({ peer }) => isSameMember(peer, backup));
+    // A fill goes on while there is no backup. Otherwise its receiver drops what it has.
+    const goesOn = (it: BackupStream) => (backup ? isSameMember(it.peer, backup) : !it.isNeeded);
+    this.#streams = this.#streams.filter(goesOn);
     if (backup !== undefined) (this.#streams[0] ?? this.#open(backup)).phase = { name: "named" };
   }
 
@@ -184,7 +199,9 @@ export class Primary {
     const { primarySince, stream: number, index, limit, others } = confirmed;
     const stream = this.#streams.find((it) => it.number === number && isSameMember(it.peer, from));
     if (stream === undefined || primarySince !== this.#term.primarySince) return;
-    if (index > 0) {
+    if (confirmed.isDeclined) {
+      this.#abandon(stream, nowMs);
+    } else if (index > 0) {
       stream.confirm(index, nowMs);
       stream.memory = limit && others && { nodeId: from.nodeId, limit, others };
       this.#updateMemories();
@@ -211,13 +228,10 @@ export class Primary {
     isFinished: boolean,
   ): { readonly backup: Member | undefined } | undefined {
     const isGood = (it: BackupStream): boolean =>
-      !isSilent(it, nowMs) &&
+      !(it.isNeeded && isSilent(it, nowMs)) &&
       this.#witnesses.isStaying(it.peer) &&
       (it.isNeeded || this.#witnesses.isListed(it.peer));
-    for (const stream of this.#streams) {
-      if (isSilent(stream, nowMs))
-        this.#cooldownsUntilMs.set(stream.peer.nodeId, nowMs + cooldownMs);
-    }
+    for (const stream of this.#streams) if (isSilent(stream, nowMs)) this.#onSilence(stream, nowMs);
     this.#streams = this.#streams.filter((it) => it.isNeeded || isGood(it));
     const first = this.#streams.find(isGood);
     const better =
@@ -250,6 +264,19 @@ export class Primary {
 
   get open(): HeldEffects<Outgoing>["open"] {
     return this.#held.open;
+  }
+
+  #onSilence(stream: BackupStream, nowMs: number): void {
+    const isPatient = stream.isLarge && nowMs - stream.silentSinceMs < largeFillPatienceMs;
+    // The pod was not proposed yet, so effects can stop waiting for it.
+    if (isPatient && !stream.isNeeded) stream.phase = { name: "filling" };
+    else this.#abandon(stream, nowMs);
+  }
+
+  /** A pod that may take over is given up only by a term, which its silence brings about. */
+  #abandon(stream: BackupStream, nowMs: number): void {
+    this.#cooldownsUntilMs.set(stream.peer.nodeId, nowMs + cooldownMs);
+    if (!stream.isNeeded) this.#streams = this.#streams.filter((it) => it !== stream);
   }
 
   #updateMemories(): void {
@@ -313,7 +340,7 @@ export class Primary {
 
   #open(peer: Member, base?: QueueVersion): BackupStream {
     this.#lastStream += 1;
-    const start = { queue: this.queue, tick: this.#tick, ...(base && { base }) };
+    const start = { queue: this.queue, tick: this.#tick, budget: this.#budget, base };
     const stream = new BackupStream(peer, this.#lastStream, start);
     this.#streams.push(stream);
     return stream;

@@ -22,6 +22,8 @@
  * the term changes, and it may take over, because the authority may have agreed unheard. A
  * backup on the primary's host is replaced in the same way once a pod runs on another host. These
  * steps and the switchover also spread the queues of many Demands over the pods (spread.ts).
+ * The large fills of a sidecar take turns (fill-budget.ts). A fill is abandoned only if its
+ * receiver stops, declines it, or makes no progress.
  *
  * **A change of role** converts every record, from the replica to a queue or back (replica.ts). On
  * a busy node that takes many seconds, so each tick converts one slice, and I/O runs between ticks.
@@ -43,8 +45,10 @@
  * **A stopping pod** waits only for something that can come. If no third pod runs or starts within
  * 3 s, a primary that stays asks for a term without its stopping backup. The last primary works off
  * its items, does the same, and closes the queue. A pod with an old replica waits while no member
- * stays and another pod can come. A pod that is no longer needed *leaves*: it never acts for a
- * queue again, and reports that. So the authority can tell a clean end from a loss.
+ * stays and another pod can come. A pod that is no longer needed *leaves*: it never acts for this
+ * queue again, and reports that. So the authority can tell a clean end from a loss. Other Demands
+ * may keep its process alive, so it retains an old replica, but does not wait for its sake. If both
+ * members end meanwhile, the authority *recalls* it to begin a new queue with that replica.
  *
  * **Heartbeats.** A pod may have 50 Demands, most of them idle. So a queue without leases becomes
  * *quiescent*: its last heartbeat says so, and then the pings of the connection, which all Demands
@@ -69,7 +73,7 @@
  *
  * **Phases** of a pod:
  * - `forwarder`: it only forwards. It may have an old replica, or one that is being filled.
- *   A pod that has left stays in this phase.
+ *   A pod that has left stays in this phase, unless it is recalled.
  * - `backup`: it is named or proposed, and asks to take over if the primary is silent or has ended.
  * - `restoring`: the term names it as the primary, and it builds the queue from its replica.
  * - `primary`: it asks for another backup, or for none, if its own is silent or is stopping.
@@ -88,7 +92,8 @@
  * - The authority is unavailable: the pair continues. If one of them fails too, the queue waits.
  *   The pods that notice it try to reach the authority every second (`waitsForTerm`).
  * - Primary and backup have both ended: the authority names the pod with the newest old replica.
- *   The queue gets a new id, and what that replica lacks is lost.
+ *   The queue gets a new id, what that replica lacks is lost, and items that have ended since may
+ *   run again.
  *
  * This is Vertical Paxos with one backup: L. Lamport, D. Malkhi, L. Zhou, "Vertical Paxos and
  * Primary-Backup Replication", PODC 2009.
@@ -103,11 +108,13 @@ import {
   type Term,
   type TermRequest,
 } from "../../terms/queue-term.ts";
+import { recalls } from "../../terms/term-authority.ts";
 import { termFromMessage } from "../../terms/term-messages.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import { exceedsReserve, type Charge, noCharge } from "../core/memory-charge.ts";
 import type { TicketParts } from "../core/ticket.ts";
 import { UncommittedEffects } from "../queue/uncommitted-effects.ts";
+import { FillBudget } from "./fill-budget.ts";
 import { Forwarder } from "./forwarder.ts";
 import { ownTerm, takeAsGroupOfOne } from "./group-of-one.ts";
 import type { Outgoing, PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";
@@ -139,6 +146,7 @@ export class QueuePod {
   /** These confirmations wait for the disk. */
   readonly #confirmations = new UncommittedEffects<Outgoing>();
   readonly #witnesses: Witnesses;
+  readonly #fills: NonNullable<QueuePodComponents["fills"]>;
   /** Only a group of one has it. */
   readonly #ownTerm: Term | undefined;
   readonly #spread: Spread | undefined;
@@ -160,6 +168,7 @@ export class QueuePod {
     const { self } = components;
     this.#components = components;
     this.#witnesses = new Witnesses(self.nodeId);
+    this.#fills = components.fills ?? { budget: new FillBudget(), onTurn: () => undefined };
     this.#outbox = new PodOutbox(self.nodeId, (it, nowMs) => this.#receive(self, it, nowMs));
     this.#spread = components.spread && new Spread(components.spread);
     this.#log = stored && new ReplicaLog(self, stored);
@@ -214,7 +223,8 @@ export class QueuePod {
 
   /** Whether this pod's work may stand still until it hears from the authority. */
   waitsForTerm(nowMs: number): boolean {
-    if (this.#farewell !== undefined || this.#isRemoved || this.#ownTerm) return false;
+    if (this.#isRemoved || this.#ownTerm) return false;
+    if (this.#farewell) return this.#haveMembersEnded && this.#replica.version !== undefined;
     if (this.#term === undefined || this.#haveMembersEnded) return true;
     const phase = this.#phase;
     if (phase.name === "forwarder") return nowMs - this.#unansweredSinceMs >= probeAfterMs;
@@ -322,6 +332,7 @@ export class QueuePod {
     if (own !== undefined && takeAsGroupOfOne(own, input, nowMs)) return;
     switch (input.type) {
       case "close":
+      case "fillTurn":
         return;
       case "add":
         this.#forwarder.add(this.#isDraining ? { ...input, refusal: draining } : input, nowMs);
@@ -405,6 +416,7 @@ export class QueuePod {
       }
     }
     if (this.#isDraining) this.#leaveIfDone(nowMs);
+    this.#fills.budget.set(this.#fills, this.#primary?.largeFills ?? []);
     if (this.#log !== undefined) {
       const committed = { tick: 0, write: this.#log.finishedWrite };
       this.#outbox.perform(this.#confirmations.release(committed), nowMs);
@@ -441,7 +453,7 @@ export class QueuePod {
   /** An old replica may be the last one, if the members of the term are stopping too. */
   get #isDispensable(): boolean {
     if (!this.#isIdle) return false;
-    if (this.#replica.version === undefined || this.#log !== undefined) return true;
+    if (this.#replica.version === undefined || this.#log || this.#farewell) return true;
     const pair = [this.#term?.primary, this.#term?.backup];
     return pair.some((it) => it && this.#witnesses.isStaying(it)) || !this.hasSuccessor;
   }
@@ -479,7 +491,7 @@ export class QueuePod {
     this.#farewell = { hasLeft: true, deadItems: primary?.queue.snapshot(nowMs).counts.dead ?? 0 };
     if (primary !== undefined) this.#outbox.turnAway(primary.open.channels, primary.open.calls);
     this.#phase = { name: "forwarder" };
-    this.#replica.drop();
+    this.#replica.endStream();
     this.#outbox.push({ type: "reportChanged" });
   }
 
@@ -562,15 +574,19 @@ export class QueuePod {
     if (term === undefined || this.#primary !== undefined) return;
     const isFromPrimary =
       isSameMember(from, term.primary) && changes.version?.primarySince === term.primarySince;
-    if (!isFromPrimary || this.#farewell !== undefined) {
+    if (!isFromPrimary) {
       this.#outbox.sendAlive(from.nodeId, nowMs);
       return;
     }
-    // The primary takes the silence for a refusal, and tries another pod.
-    if (Replica.isNewFill(changes) && this.#declines(changes, nowMs)) return;
+    if (this.#farewell || (Replica.isNewFill(changes) && this.#declines(changes, nowMs))) {
+      this.#outbox.decline(from.nodeId, changes, nowMs);
+      return;
+    }
     const [hadReplica, wasFilling] = [this.#replica.version !== undefined, this.#replica.isFilling];
     const value = this.#replica.receive(changes, term, nowMs);
     if (value === undefined) return;
+    const hasRecords = changes.records?.records.length !== 0;
+    if (wasFilling && hasRecords) this.#fills.budget.progressed(from.nodeId, nowMs);
     const memory = this.#components.memory?.();
     if (memory !== undefined) {
       value.limit = chargeToMessage(memory.limit);
@@ -608,17 +624,21 @@ export class QueuePod {
   #learn(term: Term, nowMs: number): void {
     const before = this.#term;
     if (!isLaterTerm(term, before)) return;
+    const { self } = this.#components;
+    if (recalls(term, self, this.report())) this.#farewell = undefined;
     this.#term = term;
     this.#outbox.setTerm(term);
     this.#outbox.push({ type: "reportChanged" });
-    const { self } = this.#components;
     const phase = this.#phase;
     const isSamePrimary = hasSamePrimary(term, before);
     if (!isSamePrimary) {
       this.#forwarder.repeatAll(nowMs);
       this.#unansweredSinceMs = Infinity;
     }
-    if (this.#farewell !== undefined) return;
+    if (this.#farewell !== undefined) {
+      if (term.queueId !== before?.queueId || this.#hasOtherPair(term)) this.#replica.drop();
+      return;
+    }
     if (phase.name === "restoring" && isSamePrimary) return;
     if (phase.name === "restoring") this.#replica.moveBack(phase.queue, nowMs);
     if ("primary" in phase && isSamePrimary) {
@@ -639,11 +659,14 @@ export class QueuePod {
     } else {
       this.#phase = { name: "forwarder" };
       if (phase.name === "backup") this.#filledUntilMs = undefined;
-      const pair = [term.primary, term.backup];
-      const isPair = pair.every((it) => it && !this.#witnesses.hasEnded(it));
-      if (isPair && this.#log === undefined) this.#replica.drop();
+      if (this.#hasOtherPair(term) && this.#log === undefined) this.#replica.drop();
     }
     if ("deferred" in phase) for (const input of phase.deferred) this.take(input, nowMs);
+  }
+
+  #hasOtherPair({ primary, backup }: Term): boolean {
+    const isOther = (it: Member): boolean => !isSameMember(it, this.#components.self);
+    return [primary, backup].every((it) => it && isOther(it) && !this.#witnesses.hasEnded(it));
   }
 
   #takeOver(term: Term, nowMs: number): void {
@@ -663,7 +686,8 @@ export class QueuePod {
     const { queue, base, deferred } = phase;
     if (base !== undefined) queue.resume(nowMs);
     const memory = () => this.#components.memory?.();
-    const components = { witnesses: this.#witnesses, log: this.#log, memory, isGroupOfOne };
+    const [witnesses, log, budget] = [this.#witnesses, this.#log, this.#fills.budget];
+    const components = { witnesses, log, memory, budget, isGroupOfOne };
     const primary = new Primary(queue, components, { term, base, nowMs });
     this.#phase = { name: "primary", primary, hasPaused: false };
     this.#outbox.push({ type: "reportChanged" });
@@ -671,11 +695,12 @@ export class QueuePod {
     for (const input of deferred) this.take(input, nowMs);
   }
 
-  #stepDown({ name, primary }: Extract<Phase, { primary: Primary }>, last: Term, nowMs: number) {
+  #stepDown({ primary }: Extract<Phase, { primary: Primary }>, last: Term, nowMs: number) {
     const { primarySince, tick } = primary.version;
-    // A queue that is not paused is in the middle of its next tick.
-    const version = { primarySince, tick: name === "switchingOver" ? tick : tick + 1 };
-    primary.writeChanges(primary.queue.takeChanges(), version, nowMs);
+    // A queue that is not paused may be in the middle of its next tick, and then needs a fill.
+    const changes = primary.queue.takeChanges();
+    const version = { primarySince, tick: changes.size === 0 ? tick : tick + 1 };
+    primary.writeChanges(changes, version, nowMs);
     this.#replica.copy(primary.queue, { queueId: last.queueId, version }, nowMs);
     this.#outbox.turnAway(primary.open.channels, primary.open.calls);
   }
@@ -696,7 +721,8 @@ export class QueuePod {
   }
 
   #watchPrimary(term: Term, phase: Extract<Phase, { name: "backup" }>, nowMs: number): void {
-    const { heardAtMs: sinceMs, quiescentUntilMs } = phase;
+    const { heardAtMs, quiescentUntilMs } = phase;
+    const sinceMs = this.#fills.budget.silentSinceMs(term.primary, heardAtMs);
     // A primary that was idle is not slow from a takeover, and its connection has waited already.
     const wait = { ...patience.backup, ...(sinceMs === quiescentUntilMs && { stoppingMs: 0 }) };
     if (this.#witnesses.givesUp(term.primary, { sinceMs, nowMs }, wait)) {

@@ -5,6 +5,7 @@ import type { QueueVersion, Term } from "../../terms/queue-term.ts";
 import { type Charge, chargeOf, noCharge, recordBytes } from "../core/memory-charge.ts";
 import type { RestoredRecord } from "../items/state-records.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
+import { confirmedMessage } from "./pod-messages.ts";
 import {
   recordAt,
   type ReplicaLog,
@@ -113,13 +114,11 @@ export class Replica {
     const { records, version, index } = changes;
     if (records === undefined || version === undefined) return undefined;
     const { primarySince } = version;
-    const $typeName = "spillway.queues.v1.Confirmed";
-    const response = { $typeName, primarySince, stream: records.stream, index: 0 } as const;
     let stream = this.#stream;
     if (stream?.primarySince !== primarySince || stream.number !== records.stream) {
       if (index !== 1 || this.isLaterThan(term)) return undefined;
       const items = this.#baseOf(changes);
-      if (items === undefined) return response;
+      if (items === undefined) return confirmedMessage(primarySince, records.stream, 0);
       stream = {
         primarySince,
         number: records.stream,
@@ -144,9 +143,8 @@ export class Replica {
 
   /** The response to the last message of its stream. */
   get confirmation(): Confirmed | undefined {
-    if (this.#stream === undefined) return undefined;
-    const { primarySince, number: stream, index } = this.#stream;
-    return { $typeName: "spillway.queues.v1.Confirmed", primarySince, stream, index };
+    const stream = this.#stream;
+    return stream && confirmedMessage(stream.primarySince, stream.number, stream.index);
   }
 
   /** Whether `convert` has work left. */
@@ -191,6 +189,11 @@ export class Replica {
   drop(): void {
     this.#stream = undefined;
     this.#dropSnapshot();
+  }
+
+  /** Drops a replica that is being filled, and retains a complete one. */
+  endStream(): void {
+    this.#stream = undefined;
   }
 
   /** Makes room for the replica that is being filled, if there is one. */

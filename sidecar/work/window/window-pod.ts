@@ -190,6 +190,7 @@ export class WindowPod {
       case "authority":
       case "replicaWritten":
       case "close":
+      case "fillTurn":
         return;
       default:
         return this.#takeForQueue(input, nowMs);

@@ -111,7 +111,7 @@ export abstract class ConnectedPod extends SimProcess {
         if (pod instanceof ConnectedPod)
           pod.handle({ type: "podMessage", from: this.self, message });
       };
-      network.send(this, effect.to, deliver, this.transferMs(effect.to, message));
+      network.send(this, effect.to, deliver, { transferMs: this.transferMs(effect.to, message) });
     } else if (effect.type === "send" || effect.type === "closeChannel") {
       const channel = this.#channels.get(effect.channelId);
       if (channel === undefined) return;

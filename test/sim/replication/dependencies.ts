@@ -40,6 +40,8 @@ export interface Dependencies {
   readonly hasShortItems?: boolean;
   /** Other Demands take so much of each pod that every expendable record is evicted at once. */
   readonly isNearlyFull?: boolean;
+  /** Other Demands keep a pod that has left alive for this long. @default 0 */
+  readonly lingerMs?: number;
   /** It runs the items that have a kind. Each worker adds itself to `workers`. */
   readonly program?: {
     readonly workers: JobWorker[];

@@ -96,9 +96,15 @@ export class CutNetwork {
 
   /**
    * Drops the message and dials if there is no connection.
-   * @param transferMs for how long it occupies the connection.
+   * @param times.transferMs for how long it occupies the connection.
+   * @param times.waitMs the same and its wait for earlier messages, if the sender computes that.
    */
-  send(from: SimProcess, to: string, deliver: (to: SimProcess) => void, transferMs = 0): void {
+  send(
+    from: SimProcess,
+    to: string,
+    deliver: (to: SimProcess) => void,
+    { transferMs = 0, waitMs = 0 } = {},
+  ): void {
     const pipe = this.#pipes.get(`${from.id} ${to}`);
     if (pipe === undefined) {
       this.dial(from, to);
@@ -106,7 +112,7 @@ export class CutNetwork {
     }
     const step = (): void => deliver(pipe.to);
     const freeAtMs = transferMs > 0 ? (pipe.steps.at(-1)?.atMs ?? 0) : 0;
-    const atMs = Math.max(this.#world.nowMs, freeAtMs) + transferMs + this.delayMs();
+    const atMs = Math.max(this.#world.nowMs + waitMs, freeAtMs) + transferMs + this.delayMs();
     pipe.steps.push({ atMs, step });
     if (pipe.steps.length === 1) this.#carry(pipe);
   }

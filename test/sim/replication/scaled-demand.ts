@@ -110,7 +110,7 @@ export class ScaledDemand extends SimDemand {
     if (this.#pending > 0 || hasWork) this.#changedAtMs = Math.max(this.#changedAtMs, world.nowMs);
     const copiesMs = this.dependencies.recordMs > 0 ? 3 * maxFillMessageMs : 0;
     if (world.nowMs < this.#changedAtMs + settleMs + copiesMs) return;
-    const [slow] = stopping;
+    const slow = stopping.find((it) => !it.isLingering);
     if (slow !== undefined) throw new Violation("slow-stop", `${slow.id} waits for nothing`);
     const primary = this.pods.get(this.term?.primary.nodeId ?? "");
     if (primary?.worker !== undefined && this.#replicas().length > 0) {

@@ -89,6 +89,7 @@ function run<Of extends Demand>(
     slice: sliceOf(seed, weather),
     standbys: hasStandbys ? random.pick(["on", "on", "edited"] as const) : "none",
     recordMs,
+    lingerMs: !isDedicated && seed % 7 === 6 ? 20_000 : 0,
   };
   const demand = new Pods(dependencies, weather, busyUntilMs);
   // With long gaps between adds, faults meet a queue that is quiescent.

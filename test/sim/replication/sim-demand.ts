@@ -29,7 +29,7 @@ const lostNodeMs = 70_000;
 export class SimDemand {
   readonly counts = {
     ...{ stops: 0, faults: 0, moves: 0, losses: 0, cleanEnds: 0, jobPods: 0 },
-    ...{ workerEnds: 0, standbyPrimaries: 0 },
+    ...{ workerEnds: 0, standbyPrimaries: 0, recalls: 0 },
   };
   protected readonly dependencies: Dependencies;
   protected readonly weather: Weather;
@@ -204,6 +204,8 @@ export class SimDemand {
     this.term = term;
     if (before !== undefined && term.primarySince !== before.primarySince) {
       this.counts.moves += 1;
+      if (cause === "oldReplica" && this.pods.get(primary.nodeId)?.isLingering)
+        this.counts.recalls += 1;
       if (this.pods.get(primary.nodeId)?.worker !== undefined) this.counts.standbyPrimaries += 1;
     }
     if (before !== undefined && (term.queueId !== before.queueId || term.isClosed === true)) {

@@ -49,6 +49,7 @@ export class SimPod extends ConnectedPod {
   readonly #options: DemandOptions;
   #lastNumber = 0;
   #hasDemand = true;
+  #lingersUntilMs = 0;
   /** The stream with which this pod fills another, by the id of that pod. */
   readonly #fills = new Map<string, number>();
 
@@ -107,12 +108,17 @@ export class SimPod extends ConnectedPod {
     this.engine = engine;
     this.#ticker = new Ticker(paced, this, dependencies.gatherMs, (effects) => {
       for (const effect of effects) this.#perform(effect);
-      if (this.engine.isDrained && this.#calls.size === 0) listener.canEnd(this);
+      this.#endIfDrained();
     });
   }
 
   override get isQuiescent(): boolean {
     return this.engine.isQuiescent;
+  }
+
+  /** Whether only other Demands keep it alive. */
+  get isLingering(): boolean {
+    return this.engine.isDrained && this.world.nowMs <= this.#lingersUntilMs;
   }
 
   handle(input: QueuePodInput): void {
@@ -135,7 +141,10 @@ export class SimPod extends ConnectedPod {
 
   /** The pod begins to stop, and its program ends some time later. */
   stop(programMs = 0): void {
+    const { lingerMs = 0 } = this.#dependencies;
     this.isStopping = true;
+    this.#lingersUntilMs = this.world.nowMs + lingerMs;
+    if (lingerMs > 0) this.world.after(lingerMs, () => this.run(() => this.#endIfDrained()));
     this.run(() => this.handle({ type: "stopping" }));
     this.world.after(programMs, () => this.run(() => this.handle({ type: "drain" })));
   }
@@ -165,6 +174,11 @@ export class SimPod extends ConnectedPod {
     if (this.#fills.get(to) !== records.stream) return 0;
     if (records.isCaughtUp) this.#fills.delete(to);
     return Math.min(maxFillMessageMs, records.records.length * this.#dependencies.recordMs);
+  }
+
+  #endIfDrained(): void {
+    const isDone = this.engine.isDrained && this.#calls.size === 0;
+    if (isDone && this.world.nowMs >= this.#lingersUntilMs) this.#listener.canEnd(this);
   }
 
   #perform(effect: QueuePodEffect): void {

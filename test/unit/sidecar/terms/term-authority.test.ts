@@ -125,3 +125,39 @@ test("a closed term is opened again if its primary returns, so that a later loss
   authority.heard(a, { report });
   expect(authority.decide(0, 200)?.term).toEqual({ ...term, isClosed: false });
 });
+
+const left = { ...report, hasLeft: true, replica: { primarySince: 5, tick: 1 } };
+
+test("a pod that has left is recalled for its replica only once both members have ended", () => {
+  const authority = authorityOf([pod("a"), pod("c")]);
+  authority.heard(c, { report: left });
+  expect(authority.decide(0, 200)).toBeUndefined();
+  authority.setPods([pod("c")]);
+  const decision = authority.decide(0, 200);
+  expect(decision).toMatchObject({ cause: "oldReplica", term: { primary: c, queueId: 200 } });
+  authority.stored(decision?.term);
+  // The operator repeats the last report, which is from before the new term.
+  authority.heard(c, { report: left });
+  expect(authority.decide(1, 201)).toBeUndefined();
+  authority.setPods([]);
+  expect(authority.decide(2, 202)?.cause).toBe("abandoned");
+});
+
+test("a pod that has left is not recalled if it does not respond to the end of the members", () => {
+  const authority = authorityOf([pod("c"), pod("d")]);
+  authority.heard(c, { report: { ...left, isFinal: false } });
+  authority.heard(member("d"), { report });
+  expect(authority.decide(0, 200)).toBeUndefined();
+  expect(authority.decide(reportsWaitMs, 200)?.cause).toBe("empty");
+});
+
+test("a pod that has left is never recalled after a finished queue", () => {
+  const authority = authorityOf([pod("a"), pod("c")]);
+  authority.stored({ ...term, backup: undefined });
+  authority.heard(c, { report: left });
+  authority.heard(a, { report: { ...report, hasLeft: true } });
+  const decision = authority.decide(0, 200);
+  expect(decision?.cause).toBe("finished");
+  authority.stored(decision?.term);
+  expect(authority.decide(reportsWaitMs, 200)).toBeUndefined();
+});

@@ -391,3 +391,28 @@ test("a deposed pod stays while no member does and a pod can come, and hands its
   await time.elapse(20_000);
   expect(await pods.value(started.work.item(ticket))).toMatchObject({ state: "ready" });
 });
+
+test("a pod that has left, but still runs, saves the queue and stays to hand it on", async () => {
+  const pods = await ReplicatedPods.start(2);
+  const [primary, backup] = [pods.role("primary"), pods.role("backup")];
+  const ticket = await pods.add(primary);
+  const { authority, time } = pods.cluster;
+  const { queueId = 0 } = authority.termOf("echo") ?? {};
+  const otherWork = Promise.withResolvers<void>();
+  let hasEnded = false;
+  void backup.node.demands.drain(otherWork.promise).then(() => (hasEnded = true));
+  // The old replica alone would not keep the process alive.
+  await pods.response(backup.node.drain());
+  authority.isPodPending = true;
+  await pods.kill(primary);
+  await time.elapse(1_000);
+  otherWork.resolve();
+  await time.elapse(5_000);
+  expect(hasEnded).toBe(false);
+  const started = await pods.startPod("web-2");
+  authority.isPodPending = false;
+  await time.elapse(10_000);
+  expect(hasEnded).toBe(true);
+  expect(authority.termOf("echo")?.queueId).toBeGreaterThan(queueId);
+  expect(await pods.value(started.work.item(ticket))).toMatchObject({ state: "ready" });
+});

@@ -1,0 +1,76 @@
+/** When a fill is abandoned, and when none is needed. */
+import { expect, test } from "vitest";
+import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
+import { PodsRig } from "./pods-rig.ts";
+
+const items = 20;
+
+function loaded(): PodsRig {
+  const rig = new PodsRig();
+  for (let count = 0; count < items; count++) rig.add("a", {}, 200_000);
+  rig.wait(1_000);
+  rig.effects.length = 0;
+  return rig;
+}
+
+function changesTo(rig: PodsRig, nodeId: string) {
+  return rig
+    .all("sendToPod")
+    .flatMap(({ to, message: { kind } }) =>
+      to === nodeId && kind.case === "changes" ? [kind.value] : [],
+    );
+}
+
+const recordsTo = (rig: PodsRig, nodeId: string) =>
+  changesTo(rig, nodeId).flatMap(({ records }) => records?.records ?? []);
+
+test.for([
+  ["goes on after a pause of 8 s", 8_000, "b"],
+  ["is abandoned after 10 s without progress", 11_000, undefined],
+] as const)("a large fill %s", ([, pauseMs, backup]) => {
+  const rig = loaded();
+  rig.isHeld = (_, to, { kind }) => to === "b" && kind.case === "changes" && kind.value.index > 5;
+  rig.set("ended", "c");
+  rig.wait(pauseMs);
+  rig.release();
+  expect(rig.term.backup?.nodeId).toBe(backup);
+  expect(changesTo(rig, "b").filter(({ index }) => index === 1)).toHaveLength(1);
+});
+
+test("a pod that falls silent at the end of its fill holds adds up for only 3 s", () => {
+  const rig = loaded();
+  rig.isHeld = (from, _, { kind }) =>
+    from === "b" && kind.case === "confirmed" && kind.value.index > items;
+  rig.set("ended", "c");
+  rig.carry = (message) => (message.kind.case === "changes" ? undefined : message);
+  rig.add("a");
+  rig.release();
+  const reply = rig.add("a");
+  expect(reply()).toBeUndefined();
+  rig.wait(3_500);
+  expect(reply()?.kind).toBe("added");
+});
+
+test("a pod that declines a fill is sent no records, and the next pod is filled at once", () => {
+  const rig = loaded();
+  rig.set("stopping", "b", "c");
+  rig.wait(4_000);
+  expect(rig.term.backup).toBeUndefined();
+  rig.limits.set("c", noCharge);
+  rig.set("running", "b", "c");
+  expect(rig.all("fillDeclined")).toMatchObject([{ at: "c" }]);
+  expect(rig.term.backup?.nodeId).toBe("b");
+  expect(recordsTo(rig, "c")).toEqual([]);
+});
+
+test("a switchover that the authority grants late copies nothing back", () => {
+  const rig = loaded();
+  rig.isAuthorityAway = true;
+  rig.set("stopping", "a");
+  rig.wait(3_000);
+  expect(rig.pod("a").phase).toBe("primary");
+  rig.isAuthorityAway = false;
+  rig.wait(1_000);
+  expect(rig.term.primary.nodeId).toBe("c");
+  expect(recordsTo(rig, "a")).toEqual([]);
+});
