@@ -79,6 +79,9 @@ export function addFilterOptions(command: Command): Command {
     .option("--kind <kind>", 'only items of this kind. "" means those without one')
     .option("--batch <id>", "only the items of this batch")
     .option("--fairness-key <key>", 'only items with this fairness key. "" means those without one')
+    .option("--idempotency-key <key>", "only items with this idempotency key")
+    .option("--unique-key <key>", "only items with this unique key")
+    .option("--ordering-key <key>", "only items with this ordering key")
     .option("--code <code>", "only items whose last error has this code")
     .option("--older-than <duration>", "only items at least this old, such as 1h");
 }
@@ -92,7 +95,7 @@ function changeCommand(program: Command, { host, onDone }: CommandContext, actio
     .argument("[words...]", "the folder, and the name of the Demand or the ticket of one item")
     .addOption(new Option("--state <state>", stateHelp).choices(states));
   addFilterOptions(command)
-    .option("--all", 'needed if no option chooses items, or if one is ""')
+    .option("--all", 'needed if no option chooses items, or if the kind or fairness key is ""')
     .option("--limit <count>", "most items to change, the oldest of each pod first", (text) =>
       parseCount(text, maxLimit),
     )
@@ -114,8 +117,12 @@ function changeCommand(program: Command, { host, onDone }: CommandContext, actio
   });
 }
 
-function filterOf({ state, kind, batch, fairnessKey, code, olderThan }: BulkFilter): BulkFilter {
-  return { state, kind, batch, fairnessKey, code, olderThan };
+/** Picks the filter from the flags of a command. */
+export function filterOf(flags: BulkFilter): BulkFilter {
+  const { state, kind, batch, code, olderThan } = flags;
+  const { fairnessKey, idempotencyKey, uniqueKey, orderingKey } = flags;
+  const keys = { fairnessKey, idempotencyKey, uniqueKey, orderingKey };
+  return { state, kind, batch, ...keys, code, olderThan };
 }
 
 function flagProblem(action: Action, flags: ChangeFlags, isTicket: boolean): string | undefined {

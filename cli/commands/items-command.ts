@@ -1,7 +1,7 @@
 /** `spillway items`: lists the items of all pods, the newest first. */
 import { type Command, Option } from "commander";
 import { parseDuration } from "../../runtime/index.ts";
-import { addFilterOptions } from "./admin-commands.ts";
+import { addFilterOptions, filterOf } from "./admin-commands.ts";
 import { formatSeconds } from "../../runtime/pure/duration-format.ts";
 import type { ClusterFlags } from "./cluster-flags.ts";
 import type { CommandContext } from "./command-context.ts";
@@ -55,10 +55,11 @@ export function itemsCommand(program: Command, { host, onDone }: CommandContext)
   addTargetOptions(command).action(async (given: string[], flags: ItemsFlags) => {
     const hasDemand = given.length > (flags.namespace === undefined ? 1 : 0);
     const { target, args } = takeTarget(command, given, hasDemand ? ["DEMAND"] : []);
-    const { state, kind, batch, fairnessKey, code, key, worker, search, limit } = flags;
-    const age = flags.olderThan === undefined ? undefined : parseDuration(flags.olderThan);
+    const { key, worker, search, limit } = flags;
+    const { olderThan, ...fields } = filterOf(flags);
+    const age = olderThan === undefined ? undefined : parseDuration(olderThan);
     if (age?.ok === false) command.error(`error: --older-than: ${age.error.message}`);
-    const chosen = { state, kind, batch, fairnessKey, code, key, worker, search };
+    const chosen = { ...fields, key, worker, search };
     const filter = { demand: args[0], ...chosen, olderThanMs: age?.ok ? age.valueMs : undefined };
     const exitStatus = await reportingErrors(async () => {
       const source = await openSource(target, host);

@@ -282,6 +282,9 @@ export interface BulkFilter {
 
 export interface ItemFilter extends Partial<BulkFilter> {
   readonly olderThanMs?: number;
+  readonly idempotencyKey?: string;
+  readonly uniqueKey?: string;
+  readonly orderingKey?: string;
   /** Any key of an item. */
   readonly key?: string;
   /** A worker that has run one of the item's attempts. */

@@ -21,6 +21,9 @@ export interface BulkFilter {
   readonly kind?: string | undefined;
   readonly batch?: string | undefined;
   readonly fairnessKey?: string | undefined;
+  readonly idempotencyKey?: string | undefined;
+  readonly uniqueKey?: string | undefined;
+  readonly orderingKey?: string | undefined;
   readonly code?: string | undefined;
   /** A duration, such as `1h`. */
   readonly olderThan?: string | undefined;

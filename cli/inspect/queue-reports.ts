@@ -171,6 +171,9 @@ export interface QueueItemsQuery {
   readonly batch?: string | undefined;
   /** The empty string selects the items without a fairness key. */
   readonly fairnessKey?: string | undefined;
+  readonly idempotencyKey?: string | undefined;
+  readonly uniqueKey?: string | undefined;
+  readonly orderingKey?: string | undefined;
   readonly olderThanMs?: number | undefined;
   /** Any key of the item. */
   readonly key?: string | undefined;

@@ -21,11 +21,11 @@ export async function startOffice() {
   const client = await eventually(() => new ConsoleClient(running.output()));
   const socketPath = running.status().programs[0]?.sidecar.socketPath ?? "";
 
-  async function add(demand: string, request: object): Promise<string> {
+  async function add(demand: string, request: object, headers = {}): Promise<string> {
     const { text } = await socketCall(socketPath, {
       method: "POST",
       path: `/v1/demands/${demand}/items`,
-      headers: { "content-type": "application/json" },
+      headers: { "content-type": "application/json", ...headers },
       body: JSON.stringify(request),
     });
     return JSON.parse(text).ticket;
@@ -60,5 +60,5 @@ export async function startOffice() {
     return { ticket, batch: `1.${ticket}.0.send`, detail };
   }
 
-  return { ...running, client, send, place };
+  return { ...running, client, add, send, place };
 }

@@ -61,6 +61,22 @@ def test_a_filter_selects_what_is_counted_listed_and_cancelled(queue: Queue) -> 
     assert demand.cancel_many(all=True).changed == 2
 
 
+@pytest.mark.parametrize("name", ["idempotency_key", "unique_key", "ordering_key"])
+def test_a_key_selects_its_items_of_all_kinds(queue: Queue, name: str) -> None:
+    def key(value: str | None) -> dict[str, Any]:
+        return {name: value}
+
+    demand = queue.demand
+    ids = [demand.add(None, kind=it, **key("order-7")).id for it in ("receipt", "parcel")]
+    demand.add(None, **key("order-70"))
+    demand.add(None)
+    for missing in ("", None):
+        with pytest.raises(SpillwayError, match="INVALID_ARGUMENT"):
+            demand.cancel_many(all=True, **key(missing))
+    assert demand.cancel_many(**key("order-7")).changed == 2
+    assert [it.id for it in demand.list(**key("order-7")).items] == ids
+
+
 def test_a_doubtful_filter_changes_nothing(queue: Queue) -> None:
     queue.demand.add(None, kind="mail")
     doubtful: list[dict[str, Any]] = [

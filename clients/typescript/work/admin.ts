@@ -56,6 +56,12 @@ export interface ItemFilter {
   readonly batchId?: string;
   /** An empty string selects the items without a fairness key. */
   readonly fairnessKey?: string;
+  /** The key of the add that made the item. Without `kind`, it selects items of all kinds. */
+  readonly idempotencyKey?: string;
+  /** Without `kind`, it selects items of all kinds. Without `state`, also those that have ended. */
+  readonly uniqueKey?: string;
+  /** Like `idempotencyKey` and `uniqueKey`, it must not be empty. */
+  readonly orderingKey?: string;
   /** The code of the item's error, or of its last attempt's. */
   readonly code?: string;
   /** The least time since the item ended, or else last failed, or else was added, in ms. */
@@ -143,6 +149,9 @@ const filterTypes: OptionTypes<ItemFilter> = {
   kind: "string",
   batchId: "string",
   fairnessKey: "string",
+  idempotencyKey: "string",
+  uniqueKey: "string",
+  orderingKey: "string",
   code: "string",
   olderThanMs: "number",
   ids: "unchecked",
@@ -305,13 +314,15 @@ export class Admin<Req, Res> {
 /** @throws {SdkError} `INVALID_OPTION`. */
 function filterMessage(call: string, filter: ItemFilter): FilterMessage {
   checkOptions(call, filter, filterTypes);
-  const { state, kind, batchId: batch, fairnessKey, code, olderThanMs, ids } = filter;
+  const { state, kind, batchId: batch, code, olderThanMs, ids } = filter;
+  const { fairnessKey, idempotencyKey, uniqueKey, orderingKey } = filter;
   const isList = Array.isArray(ids) && ids.length > 0 && ids.every((it) => typeof it === "string");
   // In a message, an empty list would be no filter at all.
   if (ids !== undefined && !isList) {
     throw new SdkError("INVALID_OPTION", `${call}: ids must be an array of 1 to 1,000 strings.`);
   }
-  const fields = { state, kind, batch, fairnessKey, code, olderThanMs, tickets: [...(ids ?? [])] };
+  const keys = { fairnessKey, idempotencyKey, uniqueKey, orderingKey };
+  const fields = { state, kind, batch, ...keys, code, olderThanMs, tickets: [...(ids ?? [])] };
   return { $typeName: "spillway.app.v1.ItemFilter", ...fields };
 }
 

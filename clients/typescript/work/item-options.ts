@@ -12,14 +12,14 @@ export interface WorkItemOptions {
   readonly kind?: string;
   /** 1 to 100. @default `retry.maxAttempts` of the Demand */
   readonly maxAttempts?: number;
-  /** Adds with the same key and request are one item, as long as the queue retains the key. */
+  /** Adds with the same key, kind and request are one item, while the queue retains the key. */
   readonly idempotencyKey?: string;
   /** Items with the same key run one at a time, in the order of adding. */
   readonly orderingKey?: string;
   /** Within a priority, keys such as tenants take turns. Items without one share a key. */
   readonly fairnessKey?: string;
   /**
-   * If an item with this key waits, also for a retry, the add gets its id, and replaces its
+   * If an item with this key and kind waits, also for a retry, the add gets its id, and replaces its
    * request, delay, deadline and trace context. Its priority and other keys stay.
    */
   readonly uniqueKey?: string;

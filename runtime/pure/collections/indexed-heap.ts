@@ -23,6 +23,11 @@ export class IndexedHeap<T> {
     return this.#members.length;
   }
 
+  /** A copy of all members, in no particular order. */
+  values(): T[] {
+    return [...this.#members];
+  }
+
   /** The member that comes out first. */
   peek(): T | undefined {
     return this.#members[0];

@@ -268,7 +268,6 @@ export interface ItemInit {
 export type Replacement = Pick<
   Item,
   | "request"
-  | "kind"
   | "maxAttempts"
   | "contractTag"
   | "traceparent"
@@ -296,7 +295,7 @@ export class Item implements ItemInit {
   readonly orderingKey: string | undefined;
   readonly fairnessKey: string | undefined;
   readonly uniqueKey: string | undefined;
-  kind: string | undefined;
+  readonly kind: string | undefined;
   readonly batch: string | undefined;
   maxAttempts: number | undefined;
   checkpoint: Checkpoint | undefined;

@@ -26,6 +26,9 @@ export const maxFilterTickets = 1_000;
 /** The most items that one search looks at, because the queues stand still meanwhile. */
 export const maxScannedItems = 10_000;
 
+/** Each slice or page sorts the items of an index again. For more than these, a scan is cheaper. */
+const maxSortedItems = 1_000;
+
 /** Selects the items that match all given fields. work.proto of spillway.app.v1 describes them. */
 export interface ItemFilter {
   readonly state?: ItemState | undefined;
@@ -57,12 +60,35 @@ export function validateFilter(filter: ItemFilter): WorkRefusal | undefined {
   );
 }
 
-/** The items that a filter can match and whose sequences are above `after`, in their order. */
-export function candidatesOf(store: ItemStore, { tickets }: ItemFilter, after: number) {
-  if (tickets === undefined) return store.after(after);
-  const items = new Set(tickets.flatMap((it) => store.byTicket(it) ?? []));
-  const later = [...items].filter(({ sequence }) => sequence > after);
+/**
+ * The items that a filter can match and whose sequences are above `after`, in their order.
+ * @param onlyOpen the caller ignores the items that have ended.
+ */
+export function candidatesOf(
+  store: ItemStore,
+  filter: ItemFilter,
+  after: number,
+  onlyOpen = false,
+): Iterable<KnownItem> {
+  const items = indexedItems(store, filter, onlyOpen);
+  if (items === undefined) return store.after(after);
+  const later = items.filter(({ sequence }) => sequence > after);
   return later.sort((one, other) => one.sequence - other.sequence);
+}
+
+/** @returns undefined if no index serves the filter. */
+function indexedItems(
+  store: ItemStore,
+  { tickets, idempotencyKey, uniqueKey, orderingKey, state }: ItemFilter,
+  onlyOpen: boolean,
+): readonly KnownItem[] | undefined {
+  if (tickets !== undefined) return [...new Set(tickets.flatMap((it) => store.byTicket(it) ?? []))];
+  if (idempotencyKey !== undefined) return store.byKeyInAllKinds(idempotencyKey);
+  // An item leaves the other indexes when it ends.
+  if (!onlyOpen && state !== "ready" && state !== "delayed" && state !== "leased") return undefined;
+  if (uniqueKey !== undefined) return store.ready.uniqueKeys.inAllKinds(uniqueKey);
+  if (orderingKey !== undefined) return store.ready.ofOrderingKey(orderingKey, maxSortedItems);
+  return undefined;
 }
 
 /** Tests all fields of a filter but its tickets. */

@@ -1,5 +1,4 @@
 import type { ItemCounts } from "../../reports/demand-report.ts";
-import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { type Age, AgeIndex } from "./age-index.ts";
 import { Batches } from "./batches.ts";
 import { checkpointOfNextRun, Checkpoints, finalCheckpoint } from "./checkpoints.ts";
@@ -23,6 +22,7 @@ import {
 } from "../core/item.ts";
 import { attemptBytes, truncateAttempts, withoutStack } from "./item-attempts.ts";
 import { ticketOf } from "./item-snapshot.ts";
+import { KeysByKind } from "./keys-by-kind.ts";
 import { Kinds } from "./kinds.ts";
 import { Limiter } from "./limiter.ts";
 import { maxExcerptBytes } from "../core/limits.ts";
@@ -71,7 +71,7 @@ export class ItemStore {
   parksRedriven = false;
   readonly #tickets: Tickets;
   readonly #items = new SequenceMap<KnownItem>();
-  readonly #keys = new ChurnMap<string, KnownItem>();
+  readonly #keys = new KeysByKind<KnownItem>();
   readonly #timers = new IndexedHeap<Item>({
     before: (left, right) => left.dueMs < right.dueMs,
     indexOf: (item) => item.timerIndex,
@@ -148,7 +148,7 @@ export class ItemStore {
       (outcomes.size + dead.size) * recordBytes.item +
       (records + this.receipts.detached.size) * recordBytes.other +
       (outcomes.sizeBytes + dead.sizeBytes - payloadBytes) +
-      (this.#keyBytes.ended + this.retainedKeys.keyBytes);
+      (this.#keyBytes.ended + this.#keys.overheadBytes + this.retainedKeys.keyBytes);
     const ended = chargeOf(heapBytes, payloadBytes + outcomes.excerptBytes);
     const items = addCharges(this.#openCharge(), { ...ended, endedBytes: ended.totalBytes });
     return addCharges(items, this.batches.charge);
@@ -211,9 +211,13 @@ export class ItemStore {
     return this.#items.get(sequence);
   }
 
-  /** The item that was added with this idempotency key, while it is retained. */
-  byKey(idempotencyKey: string): KnownItem | undefined {
-    return this.#keys.get(idempotencyKey);
+  /** The item of a kind that was added with this idempotency key, while it is retained. */
+  byKey(kind: string | undefined, idempotencyKey: string): KnownItem | undefined {
+    return this.#keys.get(kind, idempotencyKey);
+  }
+
+  byKeyInAllKinds(idempotencyKey: string): KnownItem[] {
+    return this.#keys.inAllKinds(idempotencyKey);
   }
 
   /** The item with this ticket, while it is retained. */
@@ -255,7 +259,7 @@ export class ItemStore {
       this.retries.forget(known);
       this.#keyBytes.ended += textBytes(known.idempotencyKey);
     }
-    if (this.#ownsKey(known)) this.#keys.delete(known.idempotencyKey ?? "");
+    if (this.#ownsKey(known)) this.#keys.delete(known.kind, known.idempotencyKey);
     this.#remove(known);
     this.unmarkChanged(known.sequence);
   }
@@ -282,7 +286,7 @@ export class ItemStore {
     this.#items.set(item.sequence, item);
     this.#changed?.add(item.sequence);
     if (item.hasForeignTicket) this.#foreign.set(item.ticket, item.sequence);
-    if (item.idempotencyKey !== undefined) this.#keys.set(item.idempotencyKey, item);
+    this.#keys.set(item.kind, item.idempotencyKey, item);
     this.#countPending(item, 1);
     this.#enterState(item);
     this.#append(item);
@@ -295,10 +299,8 @@ export class ItemStore {
     expectState(item, item.state === "ready" || item.state === "delayed");
     this.#changed?.add(item.sequence);
     this.#countPending(item, -1);
-    this.kinds.countState(item, -1);
     Object.assign(item, replacement);
     item.isSleepDelay = false;
-    this.kinds.countState(item, 1);
     // Another system may know the step keys of the old request.
     if (item.delivery > 0) item.checkpoint = checkpointOfNextRun(item, true);
     if (item.acquired > 0) {
@@ -414,7 +416,7 @@ export class ItemStore {
       item.checkpoint = finalCheckpoint(item);
       const ended = new EndedItem(item, this.#excerptOf(item.request), nowMs);
       this.#items.set(item.sequence, ended);
-      if (this.#ownsKey(item)) this.#keys.set(ended.idempotencyKey ?? "", ended);
+      if (this.#ownsKey(item)) this.#keys.set(ended.kind, ended.idempotencyKey, ended);
       this.#outcomes.add(ended, nowMs);
       this.#enterState(ended);
     }
@@ -437,7 +439,7 @@ export class ItemStore {
   discard(item: Item): void {
     expectState(item, item.state === "dead");
     this.#dead.remove(item);
-    if (this.#ownsKey(item)) this.#keys.delete(item.idempotencyKey ?? "");
+    if (this.#ownsKey(item)) this.#keys.delete(item.kind, item.idempotencyKey);
     this.#remove(item);
   }
 
@@ -652,13 +654,13 @@ export class ItemStore {
   }
 
   #releaseKey(known: KnownItem): void {
-    const { idempotencyKey: key = "", digest, createdAtMs: addedAtMs } = known;
-    this.#keys.delete(key);
-    this.retainedKeys.add({ key, digest, addedAtMs, ticket: ticketOf(known, this.#tickets) });
+    const { kind, idempotencyKey: key = "", digest, createdAtMs: addedAtMs } = known;
+    this.#keys.delete(kind, key);
+    this.retainedKeys.add({ kind, key, digest, addedAtMs, ticket: ticketOf(known, this.#tickets) });
   }
 
-  #ownsKey({ idempotencyKey, sequence }: KnownItem): boolean {
-    return idempotencyKey !== undefined && this.#keys.get(idempotencyKey)?.sequence === sequence;
+  #ownsKey({ kind, idempotencyKey, sequence }: KnownItem): boolean {
+    return this.#keys.get(kind, idempotencyKey)?.sequence === sequence;
   }
 
   #setState(item: Item, state: ItemState): void {

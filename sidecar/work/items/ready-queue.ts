@@ -56,6 +56,13 @@ export class ReadyQueue {
     key.put(item);
   }
 
+  /** The open items of an ordering key, in no order. Undefined if there are more than `limit`. */
+  ofOrderingKey(name: string, limit: number): readonly Item[] | undefined {
+    const key = this.#keys.get(name);
+    if (key === undefined) return [];
+    return key.size > limit ? undefined : key.values();
+  }
+
   /** The number of lanes of a priority that have an item to grant. */
   lanesOf(priority: number): number {
     return this.#levels.find((it) => it.priority === priority)?.size ?? 0;
@@ -65,7 +72,7 @@ export class ReadyQueue {
   add(item: Item): void {
     if (this.blockedBy(item) !== undefined) return;
     if (this.parked.size > 0 && this.parked.has(item.sequence)) return;
-    if ((this.uniqueKeys.first(item.uniqueKey) ?? item) !== item) return;
+    if ((this.uniqueKeys.first(item) ?? item) !== item) return;
     const lane = laneOf(item);
     lane.add(item);
     this.#count(lane, 1);
@@ -87,7 +94,7 @@ export class ReadyQueue {
     if (!hasEnded) return;
     this.uniqueKeys.leave(item);
     this.#leaveKey(item);
-    const next = this.uniqueKeys.first(item.uniqueKey);
+    const next = this.uniqueKeys.first(item);
     if (next?.state === "ready" && next.readyIndex < 0) this.add(next);
   }
 

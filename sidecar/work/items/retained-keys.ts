@@ -3,13 +3,14 @@
  * replaced the request of an item (unique-keys.ts). Each is a small record, written in the same
  * tick as the deletion of its item. Its age counts from its add, and the oldest go first.
  */
-import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import type { DemandOptions } from "./demand-options.ts";
+import { KeysByKind } from "./keys-by-kind.ts";
 import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
 
 /** An add that had an idempotency key. */
 export interface KeyedAdd {
+  readonly kind: string | undefined;
   readonly key: string;
   readonly digest: string;
   readonly ticket: string;
@@ -19,10 +20,11 @@ export interface KeyedAdd {
 /** Expired keys are removed this much later, so that they need few ticks of their own. */
 const sweepDelayMs = 1_000;
 
-/** The memory of an entry besides the key itself. A test compares it with the heap. */
+/** The memory of an entry besides its key and kind. A test compares it with the heap. */
 const entryOverheadBytes = 512;
 
 class RetainedKey implements KeyedAdd, Recorded {
+  readonly kind: string | undefined;
   readonly key: string;
   readonly digest: string;
   readonly ticket: string;
@@ -30,7 +32,8 @@ class RetainedKey implements KeyedAdd, Recorded {
   sequence = 0;
   heapIndex = -1;
 
-  constructor({ key, digest, ticket, addedAtMs }: KeyedAdd) {
+  constructor({ kind, key, digest, ticket, addedAtMs }: KeyedAdd) {
+    this.kind = kind;
     this.key = key;
     this.digest = digest;
     this.ticket = ticket;
@@ -38,14 +41,15 @@ class RetainedKey implements KeyedAdd, Recorded {
   }
 
   fields(nowMs: number): ReturnType<Recorded["fields"]> {
-    const { key: idempotencyKey, digest, ticket: receiptFor, addedAtMs } = this;
-    return { state: "key", idempotencyKey, digest, receiptFor, createdMsAgo: nowMs - addedAtMs };
+    const { kind, key: idempotencyKey, digest, ticket: receiptFor } = this;
+    const createdMsAgo = nowMs - this.addedAtMs;
+    return { state: "key", kind, idempotencyKey, digest, receiptFor, createdMsAgo };
   }
 }
 
 export class RetainedKeys {
   readonly #records: StateRecords;
-  readonly #byKey = new ChurnMap<string, RetainedKey>();
+  readonly #byKey = new KeysByKind<RetainedKey>();
   readonly #byAge = new IndexedHeap<RetainedKey>({
     before: (left, right) => left.addedAtMs < right.addedAtMs,
     indexOf: (entry) => entry.heapIndex,
@@ -60,33 +64,33 @@ export class RetainedKeys {
   }
 
   get sizeBytes(): number {
-    return this.#sizeBytes;
+    return this.#sizeBytes + this.#byKey.overheadBytes;
   }
 
-  /** The part of `sizeBytes` that the keys themselves take. */
+  /** The part of `sizeBytes` that the keys and their kinds take. */
   get keyBytes(): number {
-    return this.#sizeBytes - this.#byAge.size * entryOverheadBytes;
+    return this.sizeBytes - this.#byAge.size * entryOverheadBytes;
   }
 
-  get(key: string): KeyedAdd | undefined {
-    return this.#byKey.get(key);
+  get(kind: string | undefined, key: string): KeyedAdd | undefined {
+    return this.#byKey.get(kind, key);
   }
 
   /** Stores a key, unless it is known. When queues are merged, one key can have had two adds. */
   add(add: KeyedAdd, restored?: RestoredRecord): void {
-    if (this.#byKey.has(add.key)) return;
+    if (this.#byKey.get(add.kind, add.key) !== undefined) return;
     const entry = new RetainedKey(add);
     entry.sequence = this.#records.put(entry, restored?.sequence);
-    this.#byKey.set(entry.key, entry);
+    this.#byKey.set(entry.kind, entry.key, entry);
     this.#byAge.put(entry);
     this.#sizeBytes += sizeOf(entry);
   }
 
   restore(restored: RestoredRecord): void {
-    const { idempotencyKey: key, digest, receiptFor: ticket, createdMsAgo } = restored.record;
+    const { kind, idempotencyKey: key, digest, receiptFor: ticket, createdMsAgo } = restored.record;
     if (key === undefined || ticket === "") return;
     const addedAtMs = restored.recordedAtMs - Math.max(0, createdMsAgo);
-    this.add({ key, digest, ticket, addedAtMs }, restored);
+    this.add({ kind, key, digest, ticket, addedAtMs }, restored);
   }
 
   /** Evicts the keys that exceed the limits. */
@@ -100,8 +104,8 @@ export class RetainedKeys {
 
   /** Evicts the oldest keys, because memory is short. */
   evict(dropBytes: number): void {
-    const maxBytes = this.#sizeBytes - dropBytes;
-    for (let it = this.#byAge.peek(); it && this.#sizeBytes > maxBytes; it = this.#byAge.peek()) {
+    const maxBytes = this.sizeBytes - dropBytes;
+    for (let it = this.#byAge.peek(); it && this.sizeBytes > maxBytes; it = this.#byAge.peek()) {
       this.#remove(it);
     }
   }
@@ -114,12 +118,12 @@ export class RetainedKeys {
 
   #remove(entry: RetainedKey): void {
     this.#byAge.remove(entry);
-    this.#byKey.delete(entry.key);
+    this.#byKey.delete(entry.kind, entry.key);
     this.#records.remove(entry.sequence);
     this.#sizeBytes -= sizeOf(entry);
   }
 }
 
-function sizeOf({ key }: KeyedAdd): number {
-  return entryOverheadBytes + 2 * key.length;
+function sizeOf({ kind = "", key }: KeyedAdd): number {
+  return entryOverheadBytes + 2 * (kind.length + key.length);
 }

@@ -1,6 +1,7 @@
 /**
  * Unique keys merge adds that have not run yet. They promise that one item of a key has a lease at
  * a time, that no request is granted after a newer one, and that the newest one is not lost.
+ * A key holds within a kind, so the same string in two kinds is two keys.
  *
  * The open items of a key form a FIFO list, of which only the first can be granted. An add replaces
  * the request of the last one, unless that is leased, has a checkpoint or was redriven, and
@@ -15,8 +16,8 @@
  *   of several adds with one delay, it moves no further. Adds whose delays keep changing end at ten
  *   times the longest. A limit from the shortest would start an item that was postponed too early.
  */
-import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { checkpointBytes, type Debounce, hasFailedAndWaits, type Item } from "../core/item.ts";
+import { KeysByKind } from "./keys-by-kind.ts";
 
 /** However often an item is replaced, it is ready after this many delays. */
 const maxDelays = 10;
@@ -24,31 +25,42 @@ const maxDelays = 10;
 /** The memory of an item's place in a list, besides its key. */
 const entryOverheadBytes = 128;
 
+/** An item, or the options of an add. */
+interface Keyed {
+  readonly kind?: string | undefined;
+  readonly uniqueKey?: string | undefined;
+}
+
 export class UniqueKeys {
   /** No list is empty. */
-  readonly #lists = new ChurnMap<string, readonly Item[]>();
+  readonly #lists = new KeysByKind<readonly Item[]>();
   /** The dead item of each key that is not superseded. */
-  readonly #dead = new ChurnMap<string, Item>();
+  readonly #dead = new KeysByKind<Item>();
   /** The keys whose first item may have been overtaken since the last `takeOvertaken`. */
-  readonly #changed: string[] = [];
+  readonly #changed: Keyed[] = [];
   #sizeBytes = 0;
 
   get sizeBytes(): number {
-    return this.#sizeBytes;
+    return this.#sizeBytes + this.#lists.overheadBytes + this.#dead.overheadBytes;
+  }
+
+  /** The open items that have this key, of whatever kind. */
+  inAllKinds(key: string): Item[] {
+    return this.#lists.inAllKinds(key).flat();
   }
 
   /** The open item of the key that runs first. */
-  first(key: string | undefined): Item | undefined {
-    return key === undefined ? undefined : this.#lists.get(key)?.[0];
+  first({ kind, uniqueKey }: Keyed): Item | undefined {
+    return this.#lists.get(kind, uniqueKey)?.[0];
   }
 
   /** The open item of the key that has the newest request. */
-  last(key: string | undefined): Item | undefined {
-    return key === undefined ? undefined : this.#lists.get(key)?.at(-1);
+  last({ kind, uniqueKey }: Keyed): Item | undefined {
+    return this.#lists.get(kind, uniqueKey)?.at(-1);
   }
 
   /** The item whose request an add with this key replaces. */
-  replaceable(key: string | undefined): Item | undefined {
+  replaceable(key: Keyed): Item | undefined {
     const last = this.last(key);
     return last?.run === 1 && last.state !== "leased" && checkpointBytes(last) === 0
       ? last
@@ -56,14 +68,14 @@ export class UniqueKeys {
   }
 
   /** Notes that the item has begun to wait, or has become ready. */
-  review({ uniqueKey: key }: Item): void {
-    if (key !== undefined && (this.#lists.get(key)?.length ?? 0) > 1) this.#changed.push(key);
+  review(item: Item): void {
+    if ((this.#lists.get(item.kind, item.uniqueKey)?.length ?? 0) > 1) this.#changed.push(item);
   }
 
   /** @returns an item that has failed and holds up a ready one. The caller must end it. */
   takeOvertaken(): Item | undefined {
     for (let key = this.#changed.pop(); key !== undefined; key = this.#changed.pop()) {
-      const [first, second] = this.#lists.get(key) ?? [];
+      const [first, second] = this.#lists.get(key.kind, key.uniqueKey) ?? [];
       if (first !== undefined && second?.state === "ready" && hasFailedAndWaits(first))
         return first;
     }
@@ -72,20 +84,20 @@ export class UniqueKeys {
 
   /** Whether a newer request of the dead item's key has been granted, or is open. */
   hasNewer(dead: Item): boolean {
-    return dead.isSuperseded || this.first(dead.uniqueKey) !== undefined;
+    return dead.isSuperseded || this.first(dead) !== undefined;
   }
 
   addDead(item: Item): void {
-    if (item.uniqueKey !== undefined && !item.isSuperseded) this.#dead.set(item.uniqueKey, item);
+    if (!item.isSuperseded) this.#dead.set(item.kind, item.uniqueKey, item);
   }
 
-  removeDead({ uniqueKey, isSuperseded }: Item): void {
-    if (uniqueKey !== undefined && !isSuperseded) this.#dead.delete(uniqueKey);
+  removeDead({ kind, uniqueKey, isSuperseded }: Item): void {
+    if (!isSuperseded) this.#dead.delete(kind, uniqueKey);
   }
 
   /** Marks the dead item of a key that is being granted. @returns that item, if there is one. */
-  supersedeDead({ uniqueKey }: Item): Item | undefined {
-    const dead = uniqueKey === undefined ? undefined : this.#dead.get(uniqueKey);
+  supersedeDead({ kind, uniqueKey }: Item): Item | undefined {
+    const dead = this.#dead.get(kind, uniqueKey);
     if (dead === undefined) return undefined;
     this.removeDead(dead);
     dead.isSuperseded = true;
@@ -95,7 +107,7 @@ export class UniqueKeys {
   join(item: Item): void {
     const key = item.uniqueKey;
     if (key === undefined) return;
-    this.#lists.set(key, (this.#lists.get(key) ?? []).concat(item));
+    this.#lists.set(item.kind, key, (this.#lists.get(item.kind, key) ?? []).concat(item));
     this.#sizeBytes += entryOverheadBytes + 2 * key.length;
   }
 
@@ -103,9 +115,9 @@ export class UniqueKeys {
     const key = item.uniqueKey;
     if (key === undefined) return;
     this.#sizeBytes -= entryOverheadBytes + 2 * key.length;
-    const rest = this.#lists.get(key)?.filter((it) => it !== item) ?? [];
-    if (rest.length === 0) this.#lists.delete(key);
-    else this.#lists.set(key, rest);
+    const rest = this.#lists.get(item.kind, key)?.filter((it) => it !== item) ?? [];
+    if (rest.length === 0) this.#lists.delete(item.kind, key);
+    else this.#lists.set(item.kind, key, rest);
   }
 }
 

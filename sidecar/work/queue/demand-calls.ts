@@ -176,16 +176,16 @@ export class DemandCalls {
   }
 
   #replaceable({ options }: WaitingAdd): Item | undefined {
-    return this.#state.store.ready.uniqueKeys.replaceable(options.uniqueKey);
+    return this.#state.store.ready.uniqueKeys.replaceable(options);
   }
 
   #replace(item: Item, add: WaitingAdd, lifetimeMs: number, nowMs: number): void {
     const { request, contractTag, receivedAtMs, options } = add;
-    const { traceparent = "", delayMs = 0, kind, maxAttempts } = options;
+    const { traceparent = "", delayMs = 0, maxAttempts } = options;
     const deadlineAtMs = receivedAtMs + lifetimeMs;
     const debounce = debounceOf(add, item.acquired === 0 ? item : undefined);
     const times = { deadlineAtMs, lifetimeMs, debounce, scheduledEpochMs: options.runAtEpochMs };
-    const replacement = { request, contractTag, traceparent, kind, maxAttempts, ...times };
+    const replacement = { request, contractTag, traceparent, maxAttempts, ...times };
     const readyAtMs = Math.min(receivedAtMs + delayMs, latestStartMs(debounce));
     this.#state.store.replace(item, replacement, readyAtMs, nowMs);
     this.#replyWithExisting(add, item, nowMs);
@@ -193,10 +193,11 @@ export class DemandCalls {
 
   /** Gives an add the ticket of the item that has its unique key. */
   #replyWithExisting(add: WaitingAdd, item: Item, nowMs: number): void {
-    const { origin, idempotencyKey: key } = add.options;
+    const { origin, kind, idempotencyKey: key } = add.options;
     // Without its key or a receipt, a repeat of this add could overwrite a later request.
     if (key !== undefined) {
-      const keyed = { key, digest: this.#digestOf(add), ticket: item.ticket, addedAtMs: nowMs };
+      const digest = this.#digestOf(add);
+      const keyed = { kind, key, digest, ticket: item.ticket, addedAtMs: nowMs };
       this.#state.store.retainedKeys.add(keyed);
     }
     if (origin !== undefined) this.#storeReceipt(origin, item.ticket, nowMs);
@@ -261,8 +262,8 @@ export class DemandCalls {
   /** @returns true if the add needs no room, because it has got an existing item or a refusal. */
   #replyWithoutItem(add: WaitingAdd, nowMs: number): boolean {
     if (this.#replyToDuplicate(add, nowMs)) return true;
-    const { keepExisting, uniqueKey } = add.options;
-    const kept = keepExisting ? this.#state.store.ready.uniqueKeys.last(uniqueKey) : undefined;
+    const { uniqueKeys } = this.#state.store.ready;
+    const kept = add.options.keepExisting ? uniqueKeys.last(add.options) : undefined;
     if (kept !== undefined) this.#replyWithExisting(add, kept, nowMs);
     return kept !== undefined || this.#refuseIfKeyFull(add);
   }
@@ -273,13 +274,13 @@ export class DemandCalls {
    * @returns true if a reply was sent.
    */
   #replyToDuplicate(add: WaitingAdd, nowMs: number): boolean {
-    const { idempotencyKey: key, origin } = add.options;
+    const { kind, idempotencyKey: key, origin } = add.options;
     if (key === undefined) return false;
     const { store, tickets } = this.#state;
-    const item = store.byKey(key);
+    const item = store.byKey(kind, key);
     const first =
       item === undefined
-        ? store.retainedKeys.get(key)
+        ? store.retainedKeys.get(kind, key)
         : { digest: item.digest, ticket: ticketOf(item, tickets) };
     if (first === undefined) return false;
     if (first.digest === this.#digestOf(add)) {

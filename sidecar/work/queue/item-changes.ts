@@ -143,7 +143,7 @@ function changeSlice(
   let changesLeft = action === "count" ? limit : Math.min(limit, maxChangedItems);
   let scansLeft = maxScannedItems;
   let last = after;
-  for (const item of candidatesOf(state.store, filter, after)) {
+  for (const item of candidatesOf(state.store, filter, after, action === "cancel")) {
     if (item.sequence > through) break;
     if (scansLeft === 0 || changesLeft === 0) {
       return { ...slice, next: `${String(last)}.${String(through)}` };
@@ -218,7 +218,7 @@ function redriveRefusal(state: DemandState, item: Item): WorkRefusal | undefined
   const growth = { items: 1, bytes: request.length, byKey: new Map([[fairnessKey, 1]]) };
   if (batch !== undefined && !fitsShare(state, batch, growth)) return batchFull;
   if (!uniqueKeys.hasNewer(item)) return keyFullRefusal(state, fairnessKey);
-  const open = item.isSuperseded ? undefined : uniqueKeys.first(item.uniqueKey);
+  const open = item.isSuperseded ? undefined : uniqueKeys.first(item);
   const detail =
     open === undefined
       ? "A newer request with the same unique key has started since, and this one would undo " +

@@ -19,7 +19,7 @@ export function limitReasons(state: DemandState, item: Item, nowMs: number): Lim
   const { store, schedules } = state;
   const { key, level } = laneOf(item);
   const reasons: LimitReason[] = item.state === "ready" ? store.limiter.reached(key, nowMs) : [];
-  const first = store.ready.uniqueKeys.first(item.uniqueKey) ?? item;
+  const first = store.ready.uniqueKeys.first(item) ?? item;
   if (first !== item) reasons.unshift({ code: "UNIQUE_KEY_BLOCKED", ticket: first.ticket });
   if (item.readyIndex >= 0 && !key.isBlocked) {
     const { priority } = item;

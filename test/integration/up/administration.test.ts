@@ -25,6 +25,18 @@ test("items are sent with a kind, and are listed, counted and changed by it", as
   expect(json("redrive", ...bounces, "--dry-run")).toEqual({ matching: 1, problems: [] });
 });
 
+test.each([
+  ["--idempotency-key", "idempotency-key"],
+  ["--unique-key", "spillway-unique-key"],
+  ["--ordering-key", "spillway-ordering-key"],
+])("%s lists and cancels only the item with that key", async (option, header) => {
+  const ticket = await office.add("archive", {}, { [header]: "order-7" });
+  await office.add("archive", {}, { [header]: "order-70" });
+  expect(json("items", option, "order-7").items).toMatchObject([{ ticket }]);
+  expect(runCli(["cancel", office.folder, "archive", option, "", "--all"]).code).toBe(2);
+  expect(json("cancel", "archive", option, "order-7").changed).toBe(1);
+});
+
 test("the cancel of a parent offers to cancel its batch, or does so", async () => {
   const first = await office.send({ mails: { reminder: 2 } });
   const second = await office.send({ mails: { reminder: 3 } });

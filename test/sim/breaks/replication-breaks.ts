@@ -21,6 +21,13 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: "state.parked.length",
   },
   {
+    name: "key-spans-kinds",
+    checker: "refusal",
+    file: "sidecar/work/queue/demand-calls.ts",
+    from: "store.byKey(kind, key)",
+    to: "store.byKeyInAllKinds(key)[0]",
+  },
+  {
     name: "backup-forgets-a-large-request",
     checker: "one-ticket",
     file: `${folder}replica.ts`,

@@ -157,8 +157,9 @@ export class EveryTicket implements Watcher {
   }
 
   #checkKey(demand: ObservedDemand, sequence: number, known: KnownTicket): void {
-    const key = demand.queue.record(sequence, 0)?.idempotencyKey;
-    if (key === undefined) return;
+    const { kind = "no kind", idempotencyKey } = demand.queue.record(sequence, 0) ?? {};
+    if (idempotencyKey === undefined) return;
+    const key = `${idempotencyKey} of ${kind}`;
     const { keys } = this.#queueOf(demand);
     const first = keys.get(key);
     if (first?.mayFreeKey === false) {

@@ -138,8 +138,9 @@ function addJobs(dependencies: Dependencies, demand: Demand, maxGapMs: number): 
   const burst = hasShortItems ? (random.chance(0.05) ? 60 : 0) : random.pick([1, 1, 1, 3]);
   for (let count = burst; count > 0 && pods.length > 0; count--) {
     const keyed = promises.jobs.slice(-20).filter((it) => it.idempotencyKey ?? it.producerId);
+    // Two jobs in a row have one key, and `SimPod.add` gives them different kinds.
     const idempotencyKey =
-      random.chance(0.5) && keepsKeys ? `key-${String(promises.jobs.length)}` : undefined;
+      random.chance(0.5) && keepsKeys ? `key-${String(promises.jobs.length >> 1)}` : undefined;
     const isOrdered = random.chance(hasShortItems ? 0.1 : 0.8);
     const orderingKey = isOrdered ? random.pick(["a", "b", "c", "d", "e"]) : undefined;
     const isRepeat = keyed.length > 0 && random.chance(0.33);

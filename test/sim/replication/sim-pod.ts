@@ -156,6 +156,7 @@ export class SimPod extends ConnectedPod {
     const options = {
       ...(producerId !== undefined && { origin: { producerId, ...origin } }),
       ...(idempotencyKey !== undefined && { idempotencyKey }),
+      ...(job.number % 2 === 1 && { kind: "odd" }),
       ...(orderingKey !== undefined && { orderingKey }),
       withoutOutcome: this.#dependencies.watchesLate,
     };

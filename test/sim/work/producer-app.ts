@@ -84,7 +84,7 @@ export class ProducerApp {
       ...(random.chance(0.1) && { delayMs: random.integer(0, 3_000) }),
       ...(random.chance(0.1) && { deadlineMs: random.integer(50, 8_000) }),
       ...(random.chance(0.15) && { orderingKey: `key${String(random.integer(0, 2))}` }),
-      ...(random.chance(0.1) && { idempotencyKey: `id${String(random.integer(0, 40))}` }),
+      ...(random.chance(0.1) && keyAndKind(random.integer(0, 40))),
     };
     const call = this.#open((reply) => {
       if (reply.kind === "added") this.#sequences.push(reply.sequence);
@@ -130,4 +130,9 @@ export class ProducerApp {
   ): void {
     this.#node.demands.get(this.#demand)?.pump.handle(input);
   }
+}
+
+/** Each idempotency key is used with a kind and without one. */
+function keyAndKind(number: number) {
+  return { idempotencyKey: `id${String(number >> 1)}`, ...(number % 2 === 1 && { kind: "odd" }) };
 }

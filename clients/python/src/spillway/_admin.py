@@ -49,6 +49,12 @@ class ItemFilter(TypedDict, total=False):
     """The batch that has added the items."""
     fairness_key: str | None
     """An empty string selects the items without one."""
+    idempotency_key: str | None
+    """The key of the add that made the item. Without `kind`, it selects items of all kinds."""
+    unique_key: str | None
+    """Without `kind`, it selects items of all kinds. Without `state`, also ended ones."""
+    ordering_key: str | None
+    """Like `idempotency_key` and `unique_key`, it must not be empty."""
     code: str | None
     """The code of the item's error, or of its last attempt's."""
     older_than_seconds: float | None
@@ -169,6 +175,10 @@ def _encode_filter(filter: Mapping[str, Any], *, changes: bool) -> pb.ItemFilter
                 for id in value:
                     check_text("an id", id)
                     sent.tickets.append(id)
+            elif name in ("idempotency_key", "unique_key", "ordering_key"):
+                check_text(name, value)
+                check_option(name, value, value != "", "a key of 1 to 256 characters")
+                setattr(sent, name, value)
             else:
                 check_text(name, value)
                 setattr(sent, _TEXT_FIELDS[name], value)

@@ -169,6 +169,9 @@ class Queues:
             "kind": item._add.kind,
             "batch": item.batch_id,
             "fairness_key": item._add.fairness_key,
+            "idempotency_key": item._add.idempotency_key,
+            "unique_key": item._add.unique_key,
+            "ordering_key": item._add.ordering_key,
             "code": item._failure and item._failure["code"],
         }
         return (

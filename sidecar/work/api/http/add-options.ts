@@ -18,8 +18,8 @@ const ofQueue = "With `durability: Replicated` the key holds for the whole Deman
 const idempotency = {
   ...key,
   description:
-    "A call with the same key returns the same ticket and adds nothing, while the key is kept " +
-    `(\`retention.keys\`). ${ofQueue} it adds a second item at another pod.`,
+    "A call with the same key and kind returns the same ticket and adds nothing, while the key " +
+    `is kept (\`retention.keys\`). ${ofQueue} it adds a second item at another pod.`,
 } as const;
 const delay = {
   ...duration,
@@ -53,9 +53,10 @@ const fairness = {
 const unique = {
   ...key,
   description:
-    "If an item with this key waits, also for a retry, the call replaces its request and its " +
-    "delay, and returns its ticket. If it runs, one more may wait behind it. A delay debounces: " +
-    `the item starts after ten delays at the latest. ${ofQueue} each pod may have such an item.`,
+    "If an item with this key and kind waits, also for a retry, the call replaces its request " +
+    "and its delay, and returns its ticket. If it runs, one more may wait behind it. A delay " +
+    "debounces: the item starts after ten delays at the latest. " +
+    `${ofQueue} each pod may have such an item.`,
 } as const;
 const ifExists = {
   type: "string",

@@ -7,6 +7,7 @@ import type { ItemFilter } from "../../service/work-service.ts";
 import { itemStateSchema } from "./item-schemas.ts";
 
 const text = { type: "string", maxLength: maxKeyLength } as const;
+const key = { ...text, minLength: 1 } as const;
 
 export const batchIdSchema = { ...text, minLength: 1, maxLength: batchLimits.idLength } as const;
 
@@ -16,6 +17,9 @@ export const filterFields = {
   kind: { ...text, description: "Only items of this kind. Empty: those without one." },
   batch: { ...batchIdSchema, description: "Only the items of the batch with this id." },
   fairnessKey: { ...text, description: "Only items with this key. Empty: those without one." },
+  idempotencyKey: { ...key, description: "Only items that an add with this key has made." },
+  uniqueKey: { ...key, description: "Only items with this unique key." },
+  orderingKey: { ...key, description: "Only items with this ordering key." },
   code: {
     ...text,
     minLength: 1,
@@ -38,9 +42,11 @@ export interface FilterInput extends Omit<ItemFilter, "olderThanMs"> {
 
 /** Ignores other fields. Refusal: INVALID_ARGUMENT. */
 export function parseFilter(input: FilterInput): Result<ItemFilter> {
-  const { state, kind, batch, fairnessKey, code, tickets } = input;
+  const { state, kind, batch, code, tickets } = input;
+  const { fairnessKey, idempotencyKey, uniqueKey, orderingKey } = input;
+  const keys = { fairnessKey, idempotencyKey, uniqueKey, orderingKey };
   const olderThan = parseDurationField(input.olderThan, "olderThan");
   if (!olderThan.ok) return olderThan;
   const olderThanMs = olderThan.value;
-  return { ok: true, value: { state, kind, batch, fairnessKey, code, olderThanMs, tickets } };
+  return { ok: true, value: { state, kind, batch, ...keys, code, olderThanMs, tickets } };
 }

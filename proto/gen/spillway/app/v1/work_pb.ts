@@ -322,7 +322,8 @@ export type Add = Message<"spillway.app.v1.Add"> & {
   confirmedThrough: bigint;
 
   /**
-   * Adds with the same key and request are one item, whoever makes them. At most 256 characters.
+   * Adds with the same key, kind and request are one item, whoever makes them. At most 256
+   * characters.
    *
    * @generated from field: optional string idempotency_key = 5;
    */
@@ -371,8 +372,8 @@ export type Add = Message<"spillway.app.v1.Add"> & {
   fairnessKey?: string | undefined;
 
   /**
-   * If an item with this key waits, also for a retry, the add replaces its request and its delay,
-   * and gets its ticket. If it runs, one more may wait behind it. At most 256 characters.
+   * If an item with this key and kind waits, also for a retry, the add replaces its request and its
+   * delay, and gets its ticket. If it runs, one more may wait behind it. At most 256 characters.
    *
    * @generated from field: optional string unique_key = 12;
    */

@@ -22,7 +22,7 @@ test("the counts of a kind follow its items through failure, replacement and ret
   const dead = rig.add({ kind: "a" });
   queue.take();
   worker.reject();
-  rig.add({ kind: "a", uniqueKey: "u" });
+  rig.add({ kind: "b", uniqueKey: "u" });
   rig.add({ kind: "b", uniqueKey: "u" });
   expect(reportOf(rig).kinds).toMatchObject([
     { name: "a", counts: { dead: 1, ready: 0 }, failedAttempts: 1 },

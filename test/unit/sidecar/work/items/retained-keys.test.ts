@@ -13,19 +13,24 @@ function ticketOf(rig: DemandRig, idempotencyKey: string): string | undefined {
   return reply.ticket;
 }
 
-test("a key gives one ticket through evictions, replacements and failovers", () => {
+test("a key gives one ticket in each kind, through evictions, replacements and failovers", () => {
   const adds = fc.record(
-    { idempotencyKey: fc.nat(15).map(String), uniqueKey: fc.constantFrom("x", "y") },
+    {
+      idempotencyKey: fc.nat(5).map(String),
+      kind: fc.constantFrom("a", "b"),
+      uniqueKey: fc.constantFrom("x", "y"),
+    },
     { requiredKeys: ["idempotencyKey"] },
   );
   const property = fc.property(stepsOf(adds), (steps) => {
     const player = new QueuePlayer(options);
     for (const step of steps) player.play(step);
-    const firsts = new Set<string | undefined>();
+    const firsts = new Set<string>();
     for (const [index, { options: add, ticket }] of player.adds.entries()) {
+      const key = [add.kind, add.idempotencyKey].join();
       // Each add has a request of its own, so all but the first of a key are conflicts.
-      expect(ticket === undefined).toBe(firsts.has(add.idempotencyKey));
-      firsts.add(add.idempotencyKey);
+      expect(ticket === undefined).toBe(firsts.has(key));
+      firsts.add(key);
       if (ticket === undefined) continue;
       const repeat = player.rig.tryAdd(add, Uint8Array.of(index));
       expect(repeat).toMatchObject({ ticket, created: false });

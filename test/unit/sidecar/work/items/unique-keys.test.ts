@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ItemState } from "../../../../../sidecar/work/core/item.ts";
+import type { AddOptions } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import {
   mixedAdds,
@@ -10,9 +11,16 @@ import {
   stepsOf,
 } from "../../../../support/queue-steps.ts";
 
+const keys: AddOptions[] = [
+  { uniqueKey: "x" },
+  { uniqueKey: "x", kind: "a" },
+  { uniqueKey: "y", kind: "a" },
+];
+const nameOf = ({ kind, uniqueKey }: AddOptions = {}) => [kind, uniqueKey].join();
+
 const adds = fc
-  .tuple(mixedAdds, fc.constantFrom("x", "y", "z"))
-  .map(([{ orderingKey: _orderingKey, ...options }, uniqueKey]) => ({ ...options, uniqueKey }));
+  .tuple(mixedAdds, fc.constantFrom(...keys))
+  .map(([{ orderingKey: _orderingKey, ...options }, key]) => ({ ...options, ...key }));
 
 /** One list of steps is too short to let an item die, be overtaken and be redriven. */
 const histories = fc.array(stepsOf(adds), { minLength: 8, maxLength: 8 }).map((it) => it.flat());
@@ -26,14 +34,14 @@ interface KeyModel {
 
 function checkPromises(player: QueuePlayer, steps: readonly Step[]): void {
   const models = new Map<string | undefined, KeyModel>(
-    ["x", "y", "z"].map((key) => [key, { lastGranted: -1, newest: undefined }]),
+    keys.map((key) => [nameOf(key), { lastGranted: -1, newest: undefined }]),
   );
   const ofKey = (key: string | undefined, ...states: ItemState[]) =>
-    player.inState(...states).filter((it) => it.options.uniqueKey === key);
+    player.inState(...states).filter((it) => nameOf(it.options) === key);
   const play = (step: Step): void => {
     const open = player.inState("ready", "delayed", "leased").map((it) => it.ticket);
     const item = player.play(step);
-    const model = models.get(step.is === "add" ? step.options.uniqueKey : item?.options.uniqueKey);
+    const model = models.get(nameOf(step.is === "add" ? step.options : item?.options));
     const ticket = player.adds.at(-1)?.ticket ?? "";
     if (model && step.is === "add") model.newest = { request: player.adds.length - 1, ticket };
     if (model && item) {
@@ -245,6 +253,23 @@ test("no redrive undoes a newer request, even after its outcome is gone and a fa
   expect(rig.sequences({ state: "ready" })).toEqual([other]);
 });
 
+test("a newer request of another kind does not keep an item dead", () => {
+  const rig = new DemandRig();
+  const worker = rig.provider("worker-0", 9);
+  const [receipt, parcel] = ["receipt", "parcel"].map((kind) => {
+    const sequence = rig.add({ ...x, kind });
+    worker.reject();
+    return sequence;
+  });
+  rig.add({ ...x, kind: "parcel" });
+  worker.complete();
+  rig.bulk("redrive");
+  expect([rig.sequences({ state: "leased" }), rig.sequences({ state: "dead" })]).toEqual([
+    [receipt],
+    [parcel],
+  ]);
+});
+
 test("a dead item can be redriven if the newer request was cancelled before it started", () => {
   const rig = new DemandRig();
   const worker = rig.provider("worker-0", 1);
@@ -259,12 +284,12 @@ describe("an add that keeps an existing item", () => {
 
   test("gets the ticket of one that waits or runs, and changes nothing, even in a full queue", () => {
     const rig = new DemandRig({ queue: { maxItems: 1 } });
-    const { ticket } = rig.item(rig.add({ ...keep, kind: "first" }));
-    const again = () => rig.tryAdd({ ...keep, kind: "second", delayMs: 9 }, Uint8Array.of(2));
+    const { ticket } = rig.item(rig.add(keep));
+    const again = () => rig.tryAdd({ ...keep, delayMs: 9 }, Uint8Array.of(2));
     expect(again()).toMatchObject({ ticket, created: false, state: "ready" });
     const worker = rig.provider("worker-0", 1);
     expect(again()).toMatchObject({ ticket, created: false, state: "leased" });
-    expect(worker.deliveries()).toMatchObject([{ kind: "first", request: Uint8Array.of(1) }]);
+    expect(worker.deliveries()).toMatchObject([{ request: Uint8Array.of(1) }]);
     worker.complete();
     expect(again()).toMatchObject({ created: true });
   });

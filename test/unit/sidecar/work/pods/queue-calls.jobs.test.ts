@@ -25,9 +25,13 @@ describe.each(["backup", "forwarder"] as const)("at the %s", (role) => {
     await pods.kill(pods.role("primary"));
     const counts = { pages: 1, cursor: "a", open: 1, done: 1 };
     expect(await pods.value(pod.work.batch("echo", page))).toMatchObject(counts);
-    expect(await pods.add(pod, { ...options, kind: "later" })).toBe(ticket);
+    expect(await pods.add(pod, { ...options, delayMs: 600_000 })).toBe(ticket);
     const { items } = await pods.value(pod.work.items("echo", { filter: {}, limit: 9 }));
-    expect(items).toMatchObject([{ kind: "mail", batch: id }, { batch: id }, { kind: "own" }]);
+    expect(items).toMatchObject([
+      { kind: "mail", batch: id },
+      { batch: id },
+      { kind: "own", state: "ready" },
+    ]);
     const resumed = await pods.value(pod.work.setPaused("echo", false));
     expect([paused, resumed]).toEqual([{ hasChanged: true }, { hasChanged: true }]);
   });

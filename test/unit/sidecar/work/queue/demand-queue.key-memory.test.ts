@@ -21,7 +21,7 @@ test("keys of finished items are retained only within the retention limits", () 
       rig.elapse(1);
       worker.credit(1);
       const inLine = count % 2 === 0 ? { uniqueKey: key } : { orderingKey: key };
-      rig.cancel(rig.add({ fairnessKey: key, idempotencyKey: key, ...inLine }));
+      rig.cancel(rig.add({ fairnessKey: key, idempotencyKey: key, kind: key, ...inLine }));
     }
     collectGarbage();
     return process.memoryUsage().heapUsed;
@@ -55,6 +55,16 @@ test("with default limits, distinct keys stay below 140 MiB, and all of it is co
   expect(usedBytes).toBeGreaterThan((open + ended) / 2);
   // No more than 100,000 keys of each kind are kept.
   expect((open + ended) * Math.max(1, 100_000 / items)).toBeLessThan(140 * 1_048_576);
+});
+
+test("retained keys are counted in full if each has a kind of its own", () => {
+  const rig = new DemandRig({ retention: { maxItems: 0 } });
+  const beforeBytes = heapBytes();
+  for (let count = 0; count < 10_000; count++) {
+    rig.effects.length = 0;
+    rig.cancel(rig.add({ kind: keyOf(count), idempotencyKey: keyOf(count) }));
+  }
+  expect(heapBytes() - beforeBytes).toBeLessThan(rig.queue.bytes.ended);
 });
 
 test("the oldest retained keys are evicted when memory is short", () => {

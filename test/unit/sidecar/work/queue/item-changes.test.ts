@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { ItemFilter } from "../../../../../sidecar/work/items/item-filter.ts";
+import { type ItemFilter, maxScannedItems } from "../../../../../sidecar/work/items/item-filter.ts";
 import type { Bulk } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { validateBulk } from "../../../../../sidecar/work/queue/item-changes.ts";
 import { addPage } from "../../../../support/batch-pages.ts";
@@ -42,6 +42,26 @@ describe("the filter", () => {
     expect(counts.reduce((sum, it) => sum + it)).toBe(sequences.length);
     rig.bulk("cancel", filter);
     expect(rig.sequences({ state: "cancelled" })).toEqual(sequences.filter((it) => it > 2));
+  });
+
+  test("finds a key among more items than a slice can scan", () => {
+    const rig = new DemandRig();
+    for (let count = 0; count <= maxScannedItems; count++) rig.add();
+    for (const key of [{ idempotencyKey: "k" }, { uniqueKey: "k" }, { orderingKey: "k" }]) {
+      for (const kind of [undefined, "a", "b"]) rig.add({ ...key, kind });
+      expect(rig.bulk("count", { ...key, state: "ready" }).counts.ready).toBe(3);
+      expect(rig.bulk("cancel", { ...key, kind: "a" }).counts.ready).toBe(1);
+      expect(rig.bulk("cancel", key).counts.ready).toBe(2);
+      expect(rig.sequences(key)).toHaveLength(3);
+    }
+  });
+
+  test("cancels all items of an ordering key that is too long for one slice", () => {
+    const [rig, key] = [new DemandRig(), { orderingKey: "k" }];
+    for (let count = 0; count < 1_500; count++) rig.add(key);
+    const other = rig.add({ orderingKey: "other" });
+    rig.bulk("cancel", key, { cursor: rig.bulk("cancel", key).next });
+    expect(rig.sequences({ state: "ready" })).toEqual([other]);
   });
 
   test("names each ticket once, in the order of the queue", () => {

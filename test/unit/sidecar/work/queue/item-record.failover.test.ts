@@ -101,7 +101,7 @@ function act(rig: DemandRig, action: string, workerId: string): void {
   if (action === "redrive") return sequences.forEach((it) => rig.redrive(it));
   if (action === "restart") return sequences.forEach((it) => rig.redrive(it, true));
   if (action === "page") return void addPage(rig, "1.parent.0.name", [{ priority: 9 }]);
-  if (action === "add") return void rig.add({ uniqueKey: "u", priority: 9 });
+  if (action === "add") return void rig.add({ kind: "k", uniqueKey: "u", priority: 9 });
   const worker = rig.provider(workerId, 1);
   worker.credit(-1);
   if (action === "grant" || worker.deliveries().length === 0) return;
