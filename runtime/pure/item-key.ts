@@ -1,4 +1,4 @@
-/** Validates keys, submitters and kinds, for every API. */
+/** Validates keys and kinds, for every API. */
 
 /** Unicode characters, not bytes. */
 export const maxKeyLength = 256;

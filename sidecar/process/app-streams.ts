@@ -5,7 +5,7 @@ import type { NodeService } from "../node/ports.ts";
 import { sessionsMethod } from "../sessions/api/grpc/method.ts";
 import { sessionsHandler } from "../sessions/api/grpc/sessions-stream.ts";
 import { produceMethod, workMethod } from "../work/api/grpc/methods.ts";
-import { produceHandler, type ProducerNames } from "../work/api/grpc/produce-stream.ts";
+import { produceHandler } from "../work/api/grpc/produce-stream.ts";
 import { workHandler } from "../work/api/grpc/work-stream.ts";
 
 export interface AppStreamComponents {
@@ -15,13 +15,11 @@ export interface AppStreamComponents {
   readonly logger: Logger;
 }
 
-/** Call it once for all listeners of a sidecar, because they share the names of producers. */
 export function appStreams({ node, timers, logger }: AppStreamComponents): readonly StreamRoute[] {
-  const names: ProducerNames = new Map();
   return [
     streamRoute({
       ...produceMethod,
-      createHandler: (stream) => produceHandler(stream, { work: node.work, timers, names }),
+      createHandler: (stream) => produceHandler(stream, { work: node.work, timers }),
     }),
     streamRoute({
       ...workMethod,

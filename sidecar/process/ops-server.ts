@@ -36,12 +36,7 @@ export interface OpsComponents extends ServerComponents, BudgetContext {
   readonly version: string;
 }
 
-const sharingHeaders = [
-  "Idempotency-Key",
-  "Spillway-Unique-Key",
-  "Spillway-Ordering-Key",
-  "Spillway-Submitter",
-];
+const sharingHeaders = ["Idempotency-Key", "Spillway-Unique-Key", "Spillway-Ordering-Key"];
 
 /**
  * The operations listener, for administrators and the command `spillway`. It lists peers, demands,
@@ -189,8 +184,8 @@ function withoutTickets({ lastDead, progress, schedules, ...report }: DemandRepo
 }
 
 /**
- * A client that guessed such a key would get another client's ticket, replace its request, hold up
- * its items, or put an outcome into its stream.
+ * A client that guessed such a key would get another client's ticket, replace its request, or hold
+ * up its items.
  */
 function refuseSharingKeys(app: FastifyInstance): void {
   app.addHook("onRequest", async ({ headers }, reply) => {

@@ -29,7 +29,6 @@ export function unconfiguredNode(health: Health): NodeService {
       batch: refuseLater,
       liftHolds: refuseLater,
       subscribeOutcomes: refuse,
-      acknowledge: () => undefined,
       countReader: () => undefined,
       capabilities: () => [],
       capability: refuse,

@@ -91,7 +91,6 @@ export class MemoryNode implements NodeService, WorkService {
   readonly #options: MemoryNodeOptions;
   readonly #items = new Map<string, Item>();
   readonly #byKey = new Map<string, Item>();
-  readonly #events: OutcomeEvent[] = [];
   readonly #listeners = new Set<(event: OutcomeEvent) => void>();
   readonly #leaseListeners = new Map<string, Set<LeaseListener>>();
   readonly #occupied = new Set<string>();
@@ -291,31 +290,16 @@ export class MemoryNode implements NodeService, WorkService {
   });
 
   liftHolds: WorkService["liftHolds"] = async () => ({ ok: true, value: { lifted: 0 } });
-  acknowledge: WorkService["acknowledge"] = () => undefined;
   countReader: WorkService["countReader"] = () => undefined;
 
   subscribeOutcomes(
     demand: string,
-    options: Parameters<WorkService["subscribeOutcomes"]>[1],
+    _options: unknown,
     listener: (event: OutcomeEvent) => void,
   ): Result<Unsubscribe> {
     if (demand !== this.#options.demand) return refuse("UNKNOWN_DEMAND");
-    const wanted = (event: OutcomeEvent): void => {
-      const { submitter } = this.#items.get(event.item.ticket)?.options ?? {};
-      if (options.submitter === undefined || submitter === options.submitter) listener(event);
-    };
-    if (options.afterId !== undefined) this.#events.slice(Number(options.afterId)).forEach(wanted);
-    this.#listeners.add(wanted);
-    this.endOutcomes = () => options.onEnd?.();
-    return { ok: true, value: () => void this.#listeners.delete(wanted) };
-  }
-
-  /** The demand is dropped: ends the last subscription. */
-  endOutcomes = (): void => undefined;
-
-  /** Listeners of outcomes that are subscribed now. */
-  get subscriptions(): number {
-    return this.#listeners.size;
+    this.#listeners.add(listener);
+    return { ok: true, value: () => void this.#listeners.delete(listener) };
   }
 
   capabilities(): readonly CapabilityView[] {
@@ -523,13 +507,7 @@ export class MemoryNode implements NodeService, WorkService {
   #end(item: Item, state: ItemState, outcome: Outcome): void {
     item.state = state;
     item.outcome = outcome;
-    const event = {
-      id: String(this.#events.length + 1),
-      item: this.#view(item),
-      submitter: item.options.submitter,
-    };
-    this.#events.push(event);
-    for (const listener of this.#listeners) listener(event);
+    for (const listener of this.#listeners) listener({ item: this.#view(item) });
     this.#notifyChange();
   }
 

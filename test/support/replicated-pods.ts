@@ -89,9 +89,9 @@ export class ReplicatedPods {
   }
 
   /** Subscribes to the outcomes at a pod. @returns a list that grows. */
-  feed(pod: Pod, options: Parameters<Pod["work"]["subscribeOutcomes"]>[1] = {}): OutcomeEvent[] {
+  feed(pod: Pod): OutcomeEvent[] {
     const events: OutcomeEvent[] = [];
-    pod.work.subscribeOutcomes("echo", options, (event) => events.push(event));
+    pod.work.subscribeOutcomes("echo", {}, (event) => events.push(event));
     return events;
   }
 

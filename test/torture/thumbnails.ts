@@ -1,11 +1,12 @@
 /**
  * The main job under fire: uploads spread over a minute while random workers and workers' sidecars
- * get SIGKILL. Every upload must get its own right thumbnail, and every ticket exactly one outcome.
+ * get SIGKILL. Every upload must get its own right thumbnail, from exactly one item.
  */
 import { readFileSync } from "node:fs";
 import { request as httpRequest } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
 import sharp from "sharp";
+import { type ItemState, itemStates } from "../../sidecar/work/core/item.ts";
 import { SeededRandom } from "../support/seeded-random.ts";
 import { copyExample, startFolder } from "../support/running-folder.ts";
 import type { RunningFolder, StatusProgram } from "../support/running-folder.ts";
@@ -29,8 +30,9 @@ export interface ThumbnailTortureReport {
   /** Kills of a program or sidecar that held a lease at that moment. */
   readonly killsWithLease: number;
   readonly killsOfSidecars: number;
-  /** Tickets with more than one outcome event at the producer. */
+  /** Items of the queue beyond one for each upload. */
   readonly doubled: number;
+  /** Items that the queue counts as done. */
   readonly outcomes: number;
   /** Peak resident memory by sidecar name, MiB; the greatest over its restarts. */
   readonly peakMiB: Readonly<Record<string, number>>;
@@ -56,7 +58,6 @@ async function campaign(
   options: ThumbnailTortureOptions,
 ): Promise<ThumbnailTortureReport> {
   const random = new SeededRandom(options.seed);
-  const outcomes = new OutcomeCounter(webOf(running));
   const memory = new MemoryWatch();
   const killer = new Killer(running, memory, random);
   const uploads = uploadAll(running.port, options);
@@ -71,7 +72,9 @@ async function campaign(
   const results = await uploads;
   await delay(500);
   memory.look(running.status().programs);
-  const events = outcomes.close();
+  const demand = await getJson(webOf(running).sidecar.socketPath, "/v1/demands/thumbnails");
+  const { counts } = demand as { counts: Record<ItemState, number> };
+  const items = itemStates.reduce((sum, state) => sum + counts[state], 0);
   return {
     uploads: results.length,
     right: results.filter((result) => result.wrong === undefined).length,
@@ -80,8 +83,8 @@ async function campaign(
     kills: killer.kills,
     killsWithLease: killer.killsWithLease,
     killsOfSidecars: killer.killsOfSidecars,
-    doubled: [...events.values()].filter((count) => count > 1).length,
-    outcomes: events.size,
+    doubled: Math.max(0, items - results.length),
+    outcomes: counts.done,
     peakMiB: memory.peakMiB(),
   };
 }
@@ -232,41 +235,6 @@ function webOf(running: RunningFolder): StatusProgram {
   const web = running.status().programs.find((program) => program.name === "web");
   if (web === undefined) throw new Error("no web program in the status");
   return web;
-}
-
-/** Counts the outcome events of each ticket on the producer's own stream. */
-class OutcomeCounter {
-  readonly #events = new Map<string, number>();
-  readonly #request: ReturnType<typeof httpRequest>;
-
-  constructor(web: StatusProgram) {
-    let rest = "";
-    this.#request = httpRequest(
-      { socketPath: web.sidecar.socketPath, path: "/v1/demands/thumbnails/outcomes" },
-      (response) => {
-        response.setEncoding("utf8").on("data", (chunk: string) => {
-          rest += chunk;
-          const lines = rest.split("\n");
-          rest = lines.pop() ?? "";
-          for (const line of lines) this.#line(line);
-        });
-        response.on("error", () => undefined);
-      },
-    );
-    this.#request.on("error", () => undefined);
-    this.#request.end();
-  }
-
-  close(): ReadonlyMap<string, number> {
-    this.#request.destroy();
-    return this.#events;
-  }
-
-  #line(line: string): void {
-    if (!line.startsWith("data:")) return;
-    const { ticket } = JSON.parse(line.slice("data:".length)) as { ticket: string };
-    this.#events.set(ticket, (this.#events.get(ticket) ?? 0) + 1);
-  }
 }
 
 function getJson(socketPath: string, path: string): Promise<unknown> {

@@ -140,7 +140,7 @@ export const opsRoutes = [
   {
     method: "POST",
     path: "/v1/demands/{demand}/items",
-    what: "adds an item, without an idempotency key, a unique key, an ordering key or a submitter. With `Prefer: wait` it waits for the outcome",
+    what: "adds an item, without an idempotency key, a unique key or an ordering key. With `Prefer: wait` it waits for the outcome",
   },
   {
     method: "GET",
@@ -367,8 +367,7 @@ With \`contract: { json: NAME }\` a request or result is any JSON value, also a 
 
 - A sidecar checks only that it is valid JSON in UTF-8, within the [limits](limits.md#contracts-and-configuration). Your programs must
   check its fields.
-- The text arrives as it was sent, with all digits of its numbers and the order of its keys. Only a byte order mark is removed, and
-  in an event stream line breaks become spaces.
+- The text arrives as it was sent, with all digits of its numbers and the order of its keys. Only a byte order mark is removed.
 - There is no protobuf form. A body or a pull in protobuf gets \`UNSUPPORTED_MEDIA_TYPE\`. Items are JSON, whatever \`Accept\` says.
 - An empty response to a pushed item is the result \`null\`.
 - A retry with an idempotency key must be an equal value. White space, the order of keys, escapes and the spelling of a number

@@ -52,27 +52,6 @@ def test_a_child_that_is_forked_at_any_moment_uses_the_demand_and_tickets_of_its
     assert program.wait() == 0
 
 
-def test_the_child_of_a_named_producer_learns_why_it_cannot_use_it(rig: Rig) -> None:
-    program = rig.program(
-        rig.producer_socket,
-        """
-        import os
-        demand = spillway.Demand(NAME, CONTRACT, producer_name="one", on_outcome=print)
-        ticket = demand.add(1)
-        if os.fork() == 0:
-            for call in (ticket.result, lambda: demand.add(2)):
-                try:
-                    call()
-                except spillway.SpillwayError as error:
-                    print(error.code)
-        else:
-            os.wait()
-        """,
-    )
-    assert [next_line(program), next_line(program)] == ["FORKED", "NAME_IN_USE"]
-    assert program.wait() == 0
-
-
 @pytest.mark.parametrize("keyword", ["def", "async def"])
 def test_the_children_of_a_function_end_as_usual_and_the_worker_continues(
     rig: Rig, keyword: str

@@ -205,26 +205,18 @@ def test_close_wakes_who_waits_and_refuses_later_adds(rig: Rig) -> None:
             call()
 
 
-def test_a_named_producer_gets_what_its_predecessor_has_not_handled(rig: Rig) -> None:
+def test_on_outcome_goes_on_after_it_has_raised(rig: Rig) -> None:
     rig.work(echo)
     handled: SimpleQueue[str] = SimpleQueue()
 
-    def handle_some(outcome: spillway.Outcome[str]) -> None:
+    def handle(outcome: spillway.Outcome[str]) -> None:
         handled.put(outcome.result())
         assert outcome.result() != "failed"
 
-    first = rig.demand(producer_name="mailer", on_outcome=handle_some)
-    for text in ("handled", "failed"):
-        first.add(text)
+    demand = rig.demand(on_outcome=handle)
+    for text in ("failed", "handled"):
+        demand.add(text)
         assert handled.get() == text
-    rival = rig.demand(producer_name="mailer", on_outcome=print)
-    with rival, pytest.raises(SpillwayError, match=r"^NAME_IN_USE"):
-        rival.add("refused")
-    first.close()
-    second = rig.demand(producer_name="mailer", on_outcome=lambda it: handled.put(it.result()))
-    assert handled.get() == "failed"
-    second.add("new")
-    assert handled.get() == "new"
 
 
 @pytest.mark.parametrize("key", ["idempotency_key", "unique_key"])

@@ -186,7 +186,7 @@ def test_middleware_on_outcome_and_cancel_work(environment: Environment) -> None
 
     contract = spillway.ProtobufContract(StringValue, StringValue)
     worker_of(contract, lambda _: StringValue(value="sent"), middleware=around).run()
-    with spillway.Demand("texts", contract, on_outcome=on_outcome, producer_name="a") as texts:
+    with spillway.Demand("texts", contract, on_outcome=on_outcome) as texts:
         texts.add(StringValue(value="first")).cancel()
         texts.add(StringValue(value="second"))
         environment.run()

@@ -45,7 +45,7 @@ export class EmbeddedBackend implements WorkBackend {
     if (this.#demands.has(spec.name)) throw nameTaken("Demand", spec.name);
     this.#demands.set(spec.name, spec);
     const ready = async () => {
-      const context = { work: await this.#configured(), timers, names: new Map() };
+      const context = { work: await this.#configured(), timers };
       const { produceHandler } = await import("../../../sidecar/work/api/grpc/produce-stream.ts");
       return (stream: Parameters<typeof produceHandler>[0]) => produceHandler(stream, context);
     };

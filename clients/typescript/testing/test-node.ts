@@ -96,7 +96,7 @@ export class TestNode {
     const work = createWorkService(this.#node);
     const batch: typeof work.batch = async (demand, call) =>
       this.#perPod.has(demand) ? noBatchesIn(demand) : work.batch(demand, call);
-    this.context = { work: { ...work, batch }, timers, names: new Map() };
+    this.context = { work: { ...work, batch }, timers };
   }
 
   nowEpochMs(): number {

@@ -144,7 +144,6 @@ export class Producer {
       demand: spec.name,
       contract: contractMessage(spec.contract),
       producerId: randomUUID(),
-      name: "",
     } as const;
     this.#reconnector = new Reconnector({
       endpoint,

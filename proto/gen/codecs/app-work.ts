@@ -77,7 +77,6 @@ export function writeProduceCommand(to: WireWriter, it: Init<pb.ProduceCommand>)
   const end = to.size;
   if (it.kind?.case === "unwatch") to.uint32(58, writeWatch(to, it.kind.value));
   if (it.kind?.case === "call") to.uint32(50, writeCall(to, it.kind.value));
-  if (it.kind?.case === "acknowledge") to.string(42, it.kind.value);
   if (it.kind?.case === "cancel") to.string(34, it.kind.value);
   if (it.kind?.case === "watch") to.uint32(26, writeWatch(to, it.kind.value));
   if (it.kind?.case === "add") to.uint32(18, writeAdd(to, it.kind.value));
@@ -93,7 +92,6 @@ export function readProduceCommand(from: WireReader, end: number): pb.ProduceCom
     case 18: it.kind = { case: "add", value: readAdd(from, from.end()) }; break;
     case 26: it.kind = { case: "watch", value: readWatch(from, from.end()) }; break;
     case 34: it.kind = { case: "cancel", value: from.string() }; break;
-    case 42: it.kind = { case: "acknowledge", value: from.string() }; break;
     case 50: it.kind = { case: "call", value: readCall(from, from.end()) }; break;
     case 58: it.kind = { case: "unwatch", value: readWatch(from, from.end()) }; break;
     default: from.skip(tag);
@@ -103,7 +101,6 @@ export function readProduceCommand(from: WireReader, end: number): pb.ProduceCom
 
 export function writeOpenProducer(to: WireWriter, it: Init<pb.OpenProducer>): number {
   const end = to.size;
-  if (it.name !== undefined && it.name !== "") to.string(34, it.name);
   if (it.producerId !== undefined && it.producerId !== "") to.string(26, it.producerId);
   if (it.contract !== undefined) to.uint32(18, writeContract(to, it.contract));
   if (it.demand !== undefined && it.demand !== "") to.string(10, it.demand);
@@ -111,13 +108,12 @@ export function writeOpenProducer(to: WireWriter, it: Init<pb.OpenProducer>): nu
 }
 
 export function readOpenProducer(from: WireReader, end: number): pb.OpenProducer {
-  from.count(4);
-  const it: pb.OpenProducer = { $typeName: "spillway.app.v1.OpenProducer", demand: "", contract: undefined, producerId: "", name: "" };
+  from.count(3);
+  const it: pb.OpenProducer = { $typeName: "spillway.app.v1.OpenProducer", demand: "", contract: undefined, producerId: "" };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.demand = from.string(); break;
     case 18: it.contract = readContract(from, from.end()); break;
     case 26: it.producerId = from.string(); break;
-    case 34: it.name = from.string(); break;
     default: from.skip(tag);
   }
   return it;

@@ -184,7 +184,6 @@ export function writeItemInfo(to: WireWriter, it: Init<pb.ItemInfo>): number {
   if (it.failed !== undefined && it.failed !== 0) to.uint32(64, it.failed);
   if (it.acquired !== undefined && it.acquired !== 0) to.uint32(56, it.acquired);
   if (it.priority !== undefined && it.priority !== 0) to.uint32(48, it.priority);
-  if (it.submitter !== undefined) to.string(42, it.submitter);
   if (it.provider !== undefined) to.string(34, it.provider);
   if (it.outcome !== undefined) to.uint32(26, writeOutcome(to, it.outcome));
   if (it.state !== undefined && it.state !== "") to.string(18, it.state);
@@ -193,14 +192,13 @@ export function writeItemInfo(to: WireWriter, it: Init<pb.ItemInfo>): number {
 }
 
 export function readItemInfo(from: WireReader, end: number): pb.ItemInfo {
-  from.count(18);
-  const it: pb.ItemInfo = { $typeName: "spillway.queues.v1.ItemInfo", ticket: "", state: "", outcome: undefined, provider: undefined, submitter: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined, fairnessKey: undefined, createdEpochMs: undefined };
+  from.count(17);
+  const it: pb.ItemInfo = { $typeName: "spillway.queues.v1.ItemInfo", ticket: "", state: "", outcome: undefined, provider: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined, fairnessKey: undefined, createdEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
     case 26: it.outcome = readOutcome(from, from.end()); break;
     case 34: it.provider = from.string(); break;
-    case 42: it.submitter = from.string(); break;
     case 48: it.priority = from.uint32(); break;
     case 56: it.acquired = from.uint32(); break;
     case 64: it.failed = from.uint32(); break;
@@ -286,7 +284,6 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   for (let at = it.errors?.length ?? 0; at-- > 0; ) to.uint32(114, writeAttemptError(to, it.errors![at]!));
   if (it.request?.length) to.bytes(106, it.request);
   if (it.outcome !== undefined) to.uint32(98, writeOutcome(to, it.outcome));
-  if (it.submitter !== undefined) to.string(74, it.submitter);
   if (it.readyInMs !== undefined && it.readyInMs !== 0) to.double(65, it.readyInMs);
   if (it.run !== undefined && it.run !== 0) to.uint32(56, it.run);
   if (it.failed !== undefined && it.failed !== 0) to.uint32(48, it.failed);
@@ -299,8 +296,8 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
 }
 
 export function readItem(from: WireReader, end: number): pb.Item {
-  from.count(50);
-  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, submitter: undefined, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, kind: undefined, batch: undefined, maxAttempts: undefined, checkpoint: undefined, batchState: undefined, createdEpochMs: undefined, isSleepDelay: undefined };
+  from.count(49);
+  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, kind: undefined, batch: undefined, maxAttempts: undefined, checkpoint: undefined, batchState: undefined, createdEpochMs: undefined, isSleepDelay: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
@@ -310,7 +307,6 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 48: it.failed = from.uint32(); break;
     case 56: it.run = from.uint32(); break;
     case 65: it.readyInMs = from.double(); break;
-    case 74: it.submitter = from.string(); break;
     case 98: it.outcome = readOutcome(from, from.end()); break;
     case 106: it.request = from.bytes(); break;
     case 114: it.errors.push(readAttemptError(from, from.end())); break;

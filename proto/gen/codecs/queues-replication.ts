@@ -225,8 +225,6 @@ export function readRestoring(from: WireReader, end: number): pb.Restoring {
 export function writeForward(to: WireWriter, it: Init<pb.Forward>): number {
   const end = to.size;
   for (let at = it.unwatched?.length ?? 0; at-- > 0; ) to.string(58, it.unwatched![at]!);
-  if (it.wantsUnacknowledged !== undefined && it.wantsUnacknowledged !== false) to.bool(48, it.wantsUnacknowledged);
-  for (let at = it.acknowledged?.length ?? 0; at-- > 0; ) to.string(42, it.acknowledged![at]!);
   for (let at = it.watched?.length ?? 0; at-- > 0; ) to.string(34, it.watched![at]!);
   if (it.abandoned?.length) { const last = to.size; for (let at = it.abandoned?.length ?? 0; at-- > 0; ) to.double(0, it.abandoned![at]!); to.uint32(26, to.size - last); }
   for (let at = it.adds?.length ?? 0; at-- > 0; ) to.uint32(18, writeForwardedAdd(to, it.adds![at]!));
@@ -235,15 +233,13 @@ export function writeForward(to: WireWriter, it: Init<pb.Forward>): number {
 }
 
 export function readForward(from: WireReader, end: number): pb.Forward {
-  from.count(7);
-  const it: pb.Forward = { $typeName: "spillway.queues.v1.Forward", round: 0, adds: [], abandoned: [], watched: [], acknowledged: [], wantsUnacknowledged: false, unwatched: [] };
+  from.count(5);
+  const it: pb.Forward = { $typeName: "spillway.queues.v1.Forward", round: 0, adds: [], abandoned: [], watched: [], unwatched: [] };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.round = from.double(); break;
     case 18: it.adds.push(readForwardedAdd(from, from.end())); break;
     case 26: for (const last = from.end(); from.hasMore(last); ) it.abandoned.push(from.double()); break;
     case 34: it.watched.push(from.string()); break;
-    case 42: it.acknowledged.push(from.string()); break;
-    case 48: it.wantsUnacknowledged = from.bool(); break;
     case 58: it.unwatched.push(from.string()); break;
     default: from.skip(tag);
   }
@@ -259,7 +255,6 @@ export function writeForwardedAdd(to: WireWriter, it: Init<pb.ForwardedAdd>): nu
   if (it.runAtEpochMs !== undefined) to.double(153, it.runAtEpochMs);
   if (it.uniqueKey !== undefined) to.string(146, it.uniqueKey);
   if (it.fairnessKey !== undefined) to.string(138, it.fairnessKey);
-  if (it.submitter !== undefined) to.string(130, it.submitter);
   if (it.traceparent !== undefined) to.string(122, it.traceparent);
   if (it.deadlineMs !== undefined) to.double(113, it.deadlineMs);
   if (it.delayMs !== undefined) to.double(105, it.delayMs);
@@ -279,8 +274,8 @@ export function writeForwardedAdd(to: WireWriter, it: Init<pb.ForwardedAdd>): nu
 }
 
 export function readForwardedAdd(from: WireReader, end: number): pb.ForwardedAdd {
-  from.count(23);
-  const it: pb.ForwardedAdd = { $typeName: "spillway.queues.v1.ForwardedAdd", number: 0, ticket: "", request: noBytes, contractTag: 0, producerId: "", addNumber: 0, confirmedThrough: 0, isRepeat: false, isLookup: false, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, submitter: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined, withoutOutcome: false, kind: undefined, maxAttempts: undefined, keepExisting: undefined };
+  from.count(22);
+  const it: pb.ForwardedAdd = { $typeName: "spillway.queues.v1.ForwardedAdd", number: 0, ticket: "", request: noBytes, contractTag: 0, producerId: "", addNumber: 0, confirmedThrough: 0, isRepeat: false, isLookup: false, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined, withoutOutcome: false, kind: undefined, maxAttempts: undefined, keepExisting: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.number = from.double(); break;
     case 18: it.ticket = from.string(); break;
@@ -297,7 +292,6 @@ export function readForwardedAdd(from: WireReader, end: number): pb.ForwardedAdd
     case 105: it.delayMs = from.double(); break;
     case 113: it.deadlineMs = from.double(); break;
     case 122: it.traceparent = from.string(); break;
-    case 130: it.submitter = from.string(); break;
     case 138: it.fairnessKey = from.string(); break;
     case 146: it.uniqueKey = from.string(); break;
     case 153: it.runAtEpochMs = from.double(); break;
@@ -312,8 +306,6 @@ export function readForwardedAdd(from: WireReader, end: number): pb.ForwardedAdd
 
 export function writeResults(to: WireWriter, it: Init<pb.Results>): number {
   const end = to.size;
-  if (it.endsUnacknowledged !== undefined && it.endsUnacknowledged !== false) to.bool(40, it.endsUnacknowledged);
-  for (let at = it.unacknowledged?.length ?? 0; at-- > 0; ) to.string(34, it.unacknowledged![at]!);
   for (let at = it.ended?.length ?? 0; at-- > 0; ) to.uint32(26, queues_queues.writeItemInfo(to, it.ended![at]!));
   for (let at = it.adds?.length ?? 0; at-- > 0; ) to.uint32(18, writeAddResult(to, it.adds![at]!));
   if (it.round !== undefined && it.round !== 0) to.double(9, it.round);
@@ -321,14 +313,12 @@ export function writeResults(to: WireWriter, it: Init<pb.Results>): number {
 }
 
 export function readResults(from: WireReader, end: number): pb.Results {
-  from.count(5);
-  const it: pb.Results = { $typeName: "spillway.queues.v1.Results", round: 0, adds: [], ended: [], unacknowledged: [], endsUnacknowledged: false };
+  from.count(3);
+  const it: pb.Results = { $typeName: "spillway.queues.v1.Results", round: 0, adds: [], ended: [] };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.round = from.double(); break;
     case 18: it.adds.push(readAddResult(from, from.end())); break;
     case 26: it.ended.push(queues_queues.readItemInfo(from, from.end())); break;
-    case 34: it.unacknowledged.push(from.string()); break;
-    case 40: it.endsUnacknowledged = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

@@ -92,11 +92,6 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
     meaning: "The contract that a program names on a gRPC stream does not fit the manifest's.",
     remedy: "Generate the program's code again from the .proto files, or correct the manifest.",
   },
-  NAME_IN_USE: {
-    title: "Name in use",
-    meaning: "Another producer of this pod has an open gRPC stream with the same name.",
-    remedy: "Stop the other producer, or give each process a name of its own.",
-  },
   STALE_LEASE: {
     title: "Stale lease",
     meaning:

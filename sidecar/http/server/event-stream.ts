@@ -4,9 +4,6 @@
  * the source holds back events until the client has read. A client that reads nothing for 30 s is
  * disconnected.
  *
- * The JSON of an event may be far larger than what was reserved for it. If the difference does not
- * fit into the budget, the JSON is dropped, and rendered again when it fits.
- *
  * Source: html.spec.whatwg.org/multipage/server-sent-events.html.
  */
 import type { ServerResponse } from "node:http";
@@ -20,8 +17,7 @@ import type { ApiMetrics } from "../metrics.ts";
 
 export interface ServerEvent {
   readonly event: string;
-  readonly id?: string;
-  /** Sent as one line of JSON. A Buffer must contain JSON already. */
+  /** Sent as one line of JSON. */
   readonly data: unknown;
 }
 
@@ -34,9 +30,7 @@ export interface EventStreamComponents {
 
 /** An event that has not been written yet. */
 interface PendingEvent {
-  /**
-   * Called when the event can be written, possibly twice, and never after the stream has closed.
-   */
+  /** Called when the event can be written, and never after the stream has closed. */
   readonly render: () => ServerEvent;
   /** The memory that the event retains while it is queued. */
   readonly sizeBytes: number;
@@ -59,8 +53,6 @@ export class EventStream {
   #stalled = false;
   /** Whether writing has yielded to the event loop and will continue in a later tick. */
   #isYielding = false;
-  /** Whether the JSON of the next event is waiting for the budget. */
-  #awaitsBudget = false;
   /** The time spent rendering since the last yield. */
   #spentMs = 0;
   #closed = false;
@@ -70,7 +62,7 @@ export class EventStream {
     reply.hijack();
     this.#raw = reply.raw;
     this.#components = components;
-    // `tryPush` enforces the quarter. Rendering may exceed it, or a stream would wait for itself.
+    // `tryPush` enforces the quarter.
     this.#holder = components.budget.open(Infinity);
     this.#onClose = onClose;
     this.#raw.once("close", () => {
@@ -117,7 +109,7 @@ export class EventStream {
     return !this.#closed;
   }
 
-  /** Disconnects a slow client, which can resume from its last event. */
+  /** Disconnects a slow client. */
   cutOff(): void {
     if (this.#closed) return;
     this.#components.metrics.cutOff.inc({ kind: "stream" });
@@ -149,16 +141,15 @@ export class EventStream {
 
   /** Writes queued events, and yields to the event loop if rendering takes long. */
   #drain(): void {
-    if (this.#awaitsBudget) return;
     const { clock } = this.#components;
     const beganMs = clock.nowMs() - this.#spentMs;
     let writtenCount = 0;
     let isWritable = true;
     for (const pending of this.#pending) {
-      const event = this.#renderWithinBudget(pending);
-      if (event === undefined) break;
+      const { event, data } = pending.render();
+      this.#writtenBytes += pending.sizeBytes;
       writtenCount += 1;
-      isWritable = this.#write(event);
+      isWritable = this.#raw.write(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`);
       this.#spentMs = clock.nowMs() - beganMs;
       if (!isWritable || this.#spentMs >= maxBlockMs) break;
     }
@@ -170,26 +161,6 @@ export class EventStream {
     if (this.#isIdle) this.#onIdle();
   }
 
-  /** @returns undefined if the event has to wait for the budget. It is then first in the queue. */
-  #renderWithinBudget({ render, sizeBytes }: PendingEvent): ServerEvent | undefined {
-    const event = render();
-    const jsonBytes = Buffer.isBuffer(event.data) ? event.data.length : 0;
-    const extraBytes =
-      jsonBytes > apiLimits.uncountedBytes ? Math.max(0, jsonBytes - sizeBytes) : 0;
-    if (extraBytes === 0 || this.#holder.tryReserve(extraBytes)) {
-      this.#writtenBytes += sizeBytes + extraBytes;
-      return event;
-    }
-    this.#awaitsBudget = true;
-    void this.#holder.reserve(extraBytes).then(() => {
-      this.#awaitsBudget = false;
-      if (this.#closed) return;
-      this.#pending[0] = { render, sizeBytes: jsonBytes };
-      if (!this.#stalled && !this.#isYielding) this.#drain();
-    });
-    return undefined;
-  }
-
   #yield(): void {
     this.#isYielding = true;
     this.#cancelYield = this.#components.timers.after(0, () => this.#afterYield());
@@ -199,16 +170,6 @@ export class EventStream {
     this.#isYielding = false;
     this.#spentMs = 0;
     if (!this.#stalled) this.#drain();
-  }
-
-  /** @returns false if the socket's buffer is full. */
-  #write({ event, id, data }: ServerEvent): boolean {
-    const head = `${id === undefined ? "" : `id: ${id}\n`}event: ${event}\ndata: `;
-    if (!Buffer.isBuffer(data)) return this.#raw.write(`${head}${JSON.stringify(data)}\n\n`);
-    // Write the buffer without copying it, because many streams may send the same one.
-    this.#raw.write(head);
-    this.#raw.write(toOneLine(data));
-    return this.#raw.write("\n\n");
   }
 
   #stall(): void {
@@ -282,10 +243,4 @@ export class StreamRegistry {
   #count(): void {
     this.#components.metrics.streams.set({}, this.#open.size);
   }
-}
-
-/** A line break would end the event. In JSON it can only be white space between two tokens. */
-function toOneLine(json: Buffer): Uint8Array {
-  if (!json.includes(0x0a) && !json.includes(0x0d)) return json;
-  return json.map((byte) => (byte === 0x0a || byte === 0x0d ? 0x20 : byte));
 }

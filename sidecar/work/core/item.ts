@@ -132,7 +132,6 @@ export interface ItemInfo {
   readonly provider?: string | undefined;
   /** The progress of the delivery in flight. */
   readonly progress?: Progress | undefined;
-  readonly submitter?: string | undefined;
   readonly outcome?: Outcome | undefined;
   /** Only set for an open or dead item in a list, and a dead one that is read by its ticket. */
   readonly request?: Uint8Array | undefined;
@@ -259,7 +258,6 @@ export interface ItemInit {
   readonly traceparent: string;
   /** The `contractTagOf` the contract that the request was checked against, or 0. */
   readonly contractTag: number;
-  readonly submitter: string | undefined;
   /** A forwarder or an earlier incarnation has issued the ticket, so it must be stored. */
   readonly hasForeignTicket?: boolean;
 }
@@ -303,8 +301,6 @@ export class Item implements ItemInit {
   readonly digest: string;
   traceparent: string;
   contractTag: number;
-  /** Removed when the submitter acknowledges the outcome. */
-  submitter: string | undefined;
   request: Uint8Array;
   lifetimeMs: number;
   scheduledEpochMs: number | undefined;
@@ -368,7 +364,6 @@ export class Item implements ItemInit {
     this.digest = init.digest;
     this.traceparent = init.traceparent;
     this.contractTag = init.contractTag;
-    this.submitter = init.submitter;
     this.request = request;
     this.lifetimeMs = init.lifetimeMs;
     this.scheduledEpochMs = init.scheduledEpochMs;
@@ -425,7 +420,6 @@ export class EndedItem {
   /** Only a parent has one, with nothing but its batches. */
   readonly checkpoint: Checkpoint | undefined;
   readonly digest: string;
-  submitter: string | undefined;
   /** Undefined if the ticket can be computed from the sequence. */
   readonly foreignTicket: string | undefined;
   readonly outcome: Outcome;
@@ -474,7 +468,6 @@ export class EndedItem {
     this.batch = item.batch;
     this.checkpoint = item.checkpoint;
     this.digest = item.digest;
-    this.submitter = item.submitter;
     this.foreignTicket = item.hasForeignTicket ? item.ticket : undefined;
     this.outcome = outcome;
     this.outcomeNumber = item.outcomeNumber;

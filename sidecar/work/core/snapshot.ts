@@ -81,13 +81,6 @@ export interface ItemPage {
   readonly more: boolean;
 }
 
-/** An entry of the queue's outcome log. */
-export interface OutcomeEntry {
-  /** Numbers are consecutive from 1. Evicted outcomes leave gaps among the retained ones. */
-  readonly number: number;
-  readonly item: ItemInfo;
-}
-
 /** The state of a capability's relation to one demand. */
 export type CapabilityChannelState =
   | "joined"

@@ -12,7 +12,6 @@ import type { Term, TermRequest } from "../../terms/queue-term.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
 import type { Refusal, Result } from "../../refusals/refusal.ts";
 import type { ChannelHandler, ChannelId } from "../../peers/channels.ts";
-import { AddedOutcomes } from "./added-outcomes.ts";
 import { type NodeContract, validatePayload } from "./contracts.ts";
 import { EarlierTotals } from "./earlier-totals.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
@@ -22,8 +21,8 @@ import { DemandQueue } from "../queue/demand-queue.ts";
 import type { ItemInfo, SystemCode } from "../core/item.ts";
 import { QueueHistory } from "../items/queue-history.ts";
 import { removedDemand, type WorkRefusal } from "../core/refusal.ts";
-import type { DemandSnapshot, OutcomeEntry } from "../core/snapshot.ts";
-import { isTicket, lostItem, type TicketParts } from "../core/ticket.ts";
+import type { DemandSnapshot } from "../core/snapshot.ts";
+import { lostItem, type TicketParts } from "../core/ticket.ts";
 import { explanationViewOf } from "../service/explanation-view.ts";
 import { createHostPump, type HostComponents } from "./host-components.ts";
 import { decodeToDemand, encodeToProvider } from "../wire/work-messages.ts";
@@ -38,7 +37,7 @@ import { ReplicaStore } from "./replica-store.ts";
 import type { AddResult, Pod, PodEffect, PodInput, QueueParts, Store, StoreHost } from "./store.ts";
 import { TableStore } from "./table-store.ts";
 import { isSamePrepared, type PreparedDemand } from "./work-options.ts";
-import type { AddOptions, ExplanationView, Unsubscribe } from "../service/work-service.ts";
+import type { AddOptions, ExplanationView } from "../service/work-service.ts";
 import { WorkerBackpressure } from "./worker-backpressure.ts";
 
 /** The callbacks from a `DemandHost` to its node. */
@@ -57,14 +56,11 @@ export interface DemandHostEvents {
   readonly ledger: MemoryLedger;
 }
 
-/** These waiters stand for readers that may reconnect, and must then have missed nothing. */
-const readers = { named: {}, ofAll: {} } as const;
-
 export class DemandHost implements ChannelHandler {
   readonly name: string;
   /** Whether all pods of the Demand have one queue. Otherwise this pod is a group of one. */
   readonly isReplicated: boolean;
-  readonly outcomes: OutcomeStreams;
+  readonly outcomes = new OutcomeStreams();
   readonly backpressure: WorkerBackpressure;
   readonly history: QueueHistory;
   readonly podChannels: PodChannels;
@@ -74,7 +70,6 @@ export class DemandHost implements ChannelHandler {
   readonly #pod: Pod;
   readonly #pump: BatchPump<PodInput, PodEffect>;
   readonly #unwatch: (() => void) | undefined;
-  readonly #added = new AddedOutcomes();
   readonly #earlierTotals = new EarlierTotals();
   readonly #slabs = new SlabAllocator();
   readonly #calls = new PendingCalls<DemandReply>();
@@ -89,10 +84,6 @@ export class DemandHost implements ChannelHandler {
   #removedUntilMs = Infinity;
   #isShortOfMemory = false;
   #hasMissingItems = false;
-  /** It stays set between two subscriptions, so that a reader that reconnects misses nothing. */
-  #watchesAll = false;
-  /** The open subscriptions that have asked for that. */
-  readonly #watchersOfAll = new Set<object>();
   #runs = 0;
 
   /** @param replaced the host of an earlier Demand, whose disk may not be cleared yet. */
@@ -112,13 +103,6 @@ export class DemandHost implements ChannelHandler {
         ? new TableStore(components, this.#storeHost())
         : new ReplicaStore(components, this.#storeHost(), replaced?.isReplicated === false);
     this.#pod = this.store.pod;
-    this.outcomes = new OutcomeStreams({
-      incarnation: components.self.incarnation,
-      source: {
-        outcomes: (...args) => (this.isReplicated ? this.#added : this.queue).outcomes(...args),
-      },
-      isFromOtherPod: () => !this.isPrimary,
-    });
     const uncommittedBytes = (): number => (this.isPrimary ? this.#pod.pendingBytes : 0);
     this.backpressure = new WorkerBackpressure(components, uncommittedBytes);
     this.history = new QueueHistory(components.wallClock.nowEpochMs());
@@ -194,10 +178,9 @@ export class DemandHost implements ChannelHandler {
     return this.#removedUntilMs;
   }
 
-  /** The primary's outcomes share their results with its queue. */
   get bytes(): DemandQueue["bytes"] {
     const { queue, pendingBytes } = this.#pod;
-    return queue?.bytes ?? { open: pendingBytes, ended: this.#added.bytes, expendable: 0 };
+    return queue?.bytes ?? { open: pendingBytes, ended: 0, expendable: 0 };
   }
 
   get lacksMemory(): boolean {
@@ -247,25 +230,6 @@ export class DemandHost implements ChannelHandler {
       const call = this.#calls.open(({ kind }) => resolve(kind === "committed"));
       this.#pump.later({ type: "commit", call });
     });
-  }
-
-  /** See `ProducerService.acknowledge`. */
-  acknowledge(ticket: string): void {
-    this.#added.acknowledge(ticket);
-    if (isTicket(ticket)) this.#pump.later({ type: "acknowledgeTicket", ticket });
-  }
-
-  /** Subscribes to outcomes. Earlier acknowledgements count, even those of the same tick. */
-  subscribe(...args: Parameters<OutcomeStreams["subscribe"]>): Unsubscribe {
-    this.#watchesAll ||= args[0].watchesAll === true;
-    if (args[0].submitter !== undefined) this.#pump.later({ type: "watchUnacknowledged" });
-    this.#pump.flush();
-    if (args[0].watchesAll === true) this.#watchersOfAll.add(args);
-    const unsubscribe = this.outcomes.subscribe(...args);
-    return () => {
-      this.#watchersOfAll.delete(args);
-      unsubscribe();
-    };
   }
 
   /** Adds a waiter to a watch of a replicated queue. @returns false if the ticket has none. */
@@ -386,8 +350,6 @@ export class DemandHost implements ChannelHandler {
     const needsTick = this.lacksMemory || this.#events.ledger.mayNeedEviction;
     if (isShort === this.#isShortOfMemory && dropBytes === 0 && !needsTick) return;
     this.#isShortOfMemory = isShort;
-    const maxBytes = this.#added.bytes - dropBytes;
-    this.#added.trim({ ...this.options.retention, maxBytes }, this.#components.clock.nowMs());
     this.#pump.handle({ type: "memory", isShort, dropBytes });
   }
 
@@ -429,11 +391,7 @@ export class DemandHost implements ChannelHandler {
   #engine(): BatchEngine<PodInput, PodEffect> {
     const pod = this.#pod;
     return {
-      begin: (nowMs) => {
-        // This comes before the tick, so that each outcome can be read until the next one.
-        this.#added.trim(this.options.retention, nowMs);
-        pod.begin(nowMs);
-      },
+      begin: (nowMs) => pod.begin(nowMs),
       take: (input, nowMs) => pod.take(input, nowMs),
       finish: (nowMs) => {
         const effects = pod.finish(nowMs);
@@ -452,7 +410,6 @@ export class DemandHost implements ChannelHandler {
       queue: () => this.queue,
       createQueue: (queueId, parts) => this.#createQueue(queueId, parts),
       terms: () => this.#events.terms(),
-      readerOf: (options) => this.#readerOf(options),
       later: (input) => this.#pump.later(input),
       handle: (input) => this.#pump.handle(input),
       bulk: (bulk) =>
@@ -497,17 +454,6 @@ export class DemandHost implements ChannelHandler {
     this.#removedUntilMs = Infinity;
     this.#standIn = undefined;
     this.#pump.handle({ type: "configure", contract: this.contract.work, options: this.options });
-  }
-
-  #readerOf({ submitter }: AddOptions): object | undefined {
-    // The backlog of a table has no bound, so a reader that has left must not fill the watches.
-    const table = this.store instanceof TableStore ? this.store : undefined;
-    if (this.#watchesAll && table?.isWatchingMost && this.#watchersOfAll.size === 0) {
-      this.#watchesAll = false;
-      table.pod.unwatchAll(readers.ofAll);
-    }
-    if (submitter !== undefined) return readers.named;
-    return this.#watchesAll ? readers.ofAll : undefined;
   }
 
   #onReply(call: number, reply: DemandReply): void {
@@ -589,7 +535,7 @@ export class DemandHost implements ChannelHandler {
   }
 
   #perform(effect: PodEffect): void {
-    const { channels, logger, clock } = this.#components;
+    const { channels, logger } = this.#components;
     switch (effect.type) {
       case "send":
         return void channels.send(effect.channelId, () => encodeToProvider(effect.message));
@@ -601,11 +547,11 @@ export class DemandHost implements ChannelHandler {
         return this.#onReply(effect.call, effect.reply);
       case "outcome":
         // An outcome of a replicated queue goes to the streams of the pod that added the item.
-        if (!this.isReplicated) this.outcomes.append(effect);
+        if (!this.isReplicated) this.outcomes.publish(effect);
         return this.#events.itemEnded(effect.item.ticket, () => this.#withDetails(effect.item));
       case "addedItemEnded":
         if (effect.item === undefined) this.#hasMissingItems = true;
-        else this.#addedItemEnded(this.#added.add(effect.item, clock.nowMs()));
+        else this.#addedItemEnded(effect.item);
         return;
       case "providersChanged":
         return this.#events.providersChanged();
@@ -633,9 +579,9 @@ export class DemandHost implements ChannelHandler {
     }
   }
 
-  #addedItemEnded(entry: OutcomeEntry): void {
-    this.outcomes.append(entry);
-    this.#events.itemEnded(entry.item.ticket, () => entry.item);
+  #addedItemEnded(item: ItemInfo): void {
+    this.outcomes.publish({ item, isFromOtherPod: !this.isPrimary });
+    this.#events.itemEnded(item.ticket, () => item);
   }
 
   #noteTerm(): void {

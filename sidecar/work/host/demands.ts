@@ -278,11 +278,7 @@ export class Demands {
     const host = this.#hosts.get(demand);
     return host === undefined
       ? this.#unknown(demand)
-      : { ok: true, value: host.subscribe(options, listener) };
-  }
-
-  acknowledge(demand: string, ticket: string): void {
-    this.#hosts.get(demand)?.acknowledge(ticket);
+      : { ok: true, value: host.outcomes.subscribe(options, listener) };
   }
 
   countReader({ demand, outcome }: ItemInfo, change: 1 | -1): void {

@@ -76,10 +76,7 @@ export class ReplicaStore implements Store {
     return { unsavedItems, isOnDisk: this.#disk !== undefined };
   }
 
-  add(request: Uint8Array, given: AddOptions, refusal?: WorkRefusal, signal?: AbortSignal) {
-    const reader = this.#host.readerOf(given);
-    // The size of this queue limits its watches, so that of a reader lasts until the outcome.
-    const options = reader ? { ...given, withoutOutcome: false, waiter: undefined } : given;
+  add(request: Uint8Array, options: AddOptions, refusal?: WorkRefusal, signal?: AbortSignal) {
     const { contract, options: settings } = this.#host.prepared();
     const contractTag = contractTagOf(contract.work);
     const mayExist = options.origin !== undefined || settings.queue.durability !== "memory";

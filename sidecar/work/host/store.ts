@@ -106,8 +106,6 @@ export interface StoreHost {
   createQueue(queueId: number, parts: QueueParts): DemandQueue;
   /** The terms of all replicated queues of the node. */
   terms(): readonly Term[];
-  /** The waiter that awaits the outcome of an add besides its caller. */
-  readerOf(options: AddOptions): object | undefined;
   /** This method and the next are those of `BatchPump`. */
   later(input: PodInput): void;
   handle(input: PodInput): void;

@@ -109,11 +109,6 @@ export class TableStore implements Store, Rows {
     return this.#table.problem;
   }
 
-  /** Whether this pod awaits as many outcomes as it may. */
-  get isWatchingMost(): boolean {
-    return this.pod.watches >= maxWatches;
-  }
-
   /** Undefined unless this pod is the primary. */
   get upkeep(): Upkeep | undefined {
     return this.#served?.upkeep;
@@ -127,14 +122,11 @@ export class TableStore implements Store, Rows {
 
   async add(request: Uint8Array, options: AddOptions, closed?: WorkRefusal): Promise<Added> {
     if (closed !== undefined && options.origin?.isRepeat !== true) return refused(closed);
-    const reader = this.#parts.readerOf(options);
     const { contract, options: settings } = this.#parts.prepared();
     const problem =
       validateRowOptions(options, this.#components.wallClock.nowEpochMs()) ??
       validateItem(request, options, windowOptions(settings).queue) ??
-      (options.withoutOutcome === true && reader === undefined
-        ? undefined
-        : this.#tooManyWatches());
+      (options.withoutOutcome === true ? undefined : this.#tooManyWatches());
     if (problem !== undefined) return refused(problem);
     const isKeyed = options.idempotencyKey !== undefined;
     const digest = isKeyed ? contract.resolved.request.digest(request) : undefined;
@@ -144,7 +136,6 @@ export class TableStore implements Store, Rows {
     this.#addedItems += 1;
     this.upkeep?.changed();
     if (options.withoutOutcome !== true) this.pod.watch(added.value.ticket, options.waiter);
-    if (reader !== undefined) this.pod.watch(added.value.ticket, reader);
     this.#parts.later({ type: "added" });
     return added;
   }
@@ -170,7 +161,7 @@ export class TableStore implements Store, Rows {
 
   /** @returns false if this pod awaits too many outcomes. */
   watch(ticket: string, waiter: object): boolean {
-    if (this.isWatchingMost) return false;
+    if (this.pod.watches >= maxWatches) return false;
     this.pod.watch(ticket, waiter);
     this.#parts.later({ type: "added" });
     return true;

@@ -24,7 +24,6 @@ export function itemInfoOf(item: KnownItem, tickets: Tickets): ItemInfo {
     delayedUntilMs: item.state === "delayed" ? item.delayedUntilMs : undefined,
     provider: provider?.nodeId,
     progress: pending && item.state === "leased" ? item.lease?.progress : undefined,
-    submitter: item.submitter,
     outcome: item.outcome,
   };
 }

@@ -422,14 +422,6 @@ export class ItemStore {
     }
   }
 
-  /** Removes the submitter of an ended item, so that its outcome is not replayed to it. */
-  acknowledge(sequence: number): void {
-    const known = this.#items.get(sequence);
-    if (known?.outcome === undefined || known.submitter === undefined) return;
-    known.submitter = undefined;
-    this.#changed?.add(sequence);
-  }
-
   /** The most recent item that is still dead, and when it died. */
   lastDead(): { readonly item: Item; readonly atMs: number } | undefined {
     return this.#dead.lastDead();
@@ -496,12 +488,6 @@ export class ItemStore {
     for (const item of log.trim({ maxBytes, maxItems: Infinity, maxAgeMs: Infinity }, nowMs)) {
       this.#remove(item);
     }
-  }
-
-  /** Up to `limit` outcomes with a number above `after`, oldest first. */
-  outcomesAfter(after: number, limit: number): KnownItem[] {
-    const merged = [...this.#outcomes.after(after, limit), ...this.#dead.after(after, limit)];
-    return merged.sort((left, right) => left.outcomeNumber - right.outcomeNumber).slice(0, limit);
   }
 
   /**

@@ -163,17 +163,6 @@ export class OutcomeLog {
     return this.#isBatching(limits) ? Math.min(expiresAtMs, this.#batchDueAtMs) : entry.atMs;
   }
 
-  /** Up to `limit` items whose outcome number is above `after`, oldest first. */
-  after(after: number, limit: number): KnownItem[] {
-    const out: KnownItem[] = [];
-    for (let index = this.#lowerBound(after); index < this.#entries.length; index++) {
-      if (out.length >= limit) break;
-      const entry = this.#entries[index];
-      if (isLive(entry)) out.push(itemOf(entry));
-    }
-    return out;
-  }
-
   #count(known: KnownItem, change: 1 | -1): void {
     const requestBytes =
       (known instanceof EndedItem ? 0 : known.request.length) + checkpointBytes(known);

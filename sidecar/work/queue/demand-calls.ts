@@ -234,7 +234,6 @@ export class DemandCalls {
       digest: options.idempotencyKey === undefined ? "" : this.#digestOf(add),
       traceparent: options.traceparent ?? "",
       contractTag: add.contractTag,
-      submitter: options.submitter,
     };
     const item = new Item(init, add.request);
     this.#state.store.add(item, add.receivedAtMs + delayMs, nowMs);

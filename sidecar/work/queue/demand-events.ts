@@ -62,8 +62,6 @@ export interface AddOptions {
   readonly maxAttempts?: number;
   /** W3C trace context, at most 256 characters. */
   readonly traceparent?: string;
-  /** The name of the producer, which outcomes carry. At most 256 characters. */
-  readonly submitter?: string;
   /** Makes the add safe to repeat. If absent, each call creates an item. */
   readonly origin?: AddOrigin;
   /** Nobody at the adding pod awaits the outcome, so no pod remembers the ticket for it. */
@@ -115,8 +113,6 @@ export type DemandInput =
     }
   /** The caller of a waiting `add` has gone. No reply follows. Unknown calls are ignored. */
   | { readonly type: "addCancelled"; readonly call: number }
-  /** The submitter has handled the outcome, so the item loses its submitter. No reply follows. */
-  | { readonly type: "acknowledge"; readonly sequence: number }
   /** Changes nothing. Like any reply, `committed` leaves the pod only after all earlier changes. */
   | { readonly type: "commit"; readonly call: number }
   /** Cancels an item. The reply is `cancelled` (also if it already was) or `refused`. */

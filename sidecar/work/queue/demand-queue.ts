@@ -97,19 +97,13 @@ import { cancelItem, changeItems, redriveItem } from "./item-changes.ts";
 import { candidatesOf, type ItemFilter, matchesFilter } from "../items/item-filter.ts";
 import { Paging } from "./paging.ts";
 import { toRecord } from "./item-record.ts";
-import { itemInfoOf, ticketOf } from "../items/item-snapshot.ts";
+import { itemInfoOf } from "../items/item-snapshot.ts";
 import { type Charge, type PodMemory, sharesToEvict } from "../core/memory-charge.ts";
 import { providersOf, toProvider } from "../core/messages.ts";
 import type { DemandComponents } from "../core/ports.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import type { ScheduleStatus } from "../items/schedules.ts";
-import type {
-  DemandSnapshot,
-  ItemPage,
-  OutcomeEntry,
-  ItemTimes,
-  QueueTally,
-} from "../core/snapshot.ts";
+import type { DemandSnapshot, ItemPage, ItemTimes, QueueTally } from "../core/snapshot.ts";
 
 /** The counters that the next primary continues. */
 export interface QueueNumbers {
@@ -196,9 +190,6 @@ export class DemandQueue {
         return;
       case "addCancelled":
         this.#calls.abandon(input.call);
-        return;
-      case "acknowledge":
-        state.store.acknowledge(input.sequence);
         return;
       case "commit":
       case "cancel":
@@ -336,13 +327,6 @@ export class DemandQueue {
   /** The sequence of the item with this ticket, whoever issued it, while it is retained. */
   sequenceOf(ticket: string): number | undefined {
     return this.#state.store.byTicket(ticket)?.sequence;
-  }
-
-  /** The tickets of the items that still have a submitter. Scans all items. */
-  unacknowledgedTickets(): string[] {
-    const { store, tickets } = this.#state;
-    const named = [...store.all()].filter(({ submitter }) => submitter !== undefined);
-    return named.map((it) => ticketOf(it, tickets));
   }
 
   /** Turns change tracking on or off. */
@@ -518,15 +502,6 @@ export class DemandQueue {
       items.push({ ...itemInfoOf(item, tickets), request, fairnessKey, failure });
     }
     return { items, more: false };
-  }
-
-  /** Up to `limit` retained outcomes with a number above `after`, oldest first. */
-  outcomes(after: number, limit: number): readonly OutcomeEntry[] {
-    const entry = (item: KnownItem): OutcomeEntry => ({
-      number: item.outcomeNumber,
-      item: itemInfoOf(item, this.#state.tickets),
-    });
-    return this.#state.store.outcomesAfter(after, limit).map(entry);
   }
 
   /** The number of the last outcome, or 0. */

@@ -48,7 +48,6 @@ export function toRecord(
     digest: item.digest,
     createdMsAgo: nowMs - item.createdAtMs,
     createdEpochMs: item.createdEpochMs,
-    submitter: item.submitter,
     idempotencyKey: item.idempotencyKey,
     outcome: item.outcome && outcomeToRecord(item.outcome),
     request: item.request ?? noBytes,
@@ -143,7 +142,6 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
       idempotencyKey: record.idempotencyKey,
       traceparent: record.traceparent,
       contractTag: record.contractTag,
-      submitter: record.submitter,
       scheduledEpochMs: record.scheduleEpochMs,
       debounce: record.debounce && {
         longestMs: record.debounce.longestMs,
@@ -268,7 +266,6 @@ export function itemMessageOf(
     failure: item?.failure && { $typeName: "spillway.queues.v1.SystemError", ...item.failure },
     outcome: item?.outcome && outcomeToRecord(item.outcome),
     provider: item?.provider,
-    submitter: item?.submitter,
     priority: item?.priority ?? 0,
     acquired: item?.acquired ?? 0,
     failed: item?.failed ?? 0,
@@ -316,7 +313,6 @@ export function itemOfMessage(
     createdEpochMs: message.createdEpochMs,
     provider: message.provider,
     progress: progress && { text: progress.text, reportedAtMs: nowMs - progress.reportedMsAgo },
-    submitter: message.submitter,
     outcome: outcomeFromRecord(message.outcome),
   };
   if (details === undefined) return item;

@@ -67,7 +67,6 @@ export function validateItem(
     invalid(validateKind(options.kind)) ??
     validateNumber("maxAttempts", options.maxAttempts, 1, maxAttemptsLimit) ??
     validateString("traceparent", options.traceparent) ??
-    validateString("submitter", options.submitter) ??
     (options.origin && validateOrigin(options.origin))
   );
 }
@@ -132,11 +131,9 @@ export function validateRowOptions(
   options: AddOptions,
   nowEpochMs: number,
 ): WorkRefusal | undefined {
-  const { uniqueKey, submitter } = options;
-  if (uniqueKey !== undefined || submitter !== undefined) {
-    const what = uniqueKey === undefined ? "named producers or submitters" : "unique keys";
+  if (options.uniqueKey !== undefined) {
     const detail =
-      `A Demand with durability Postgres has no ${what}. Leave it out, or use a Demand with ` +
+      "A Demand with durability Postgres has no unique keys. Leave it out, or use a Demand with " +
       "durability Replicated.";
     return { code: "INVALID_ARGUMENT", detail };
   }

@@ -14,7 +14,6 @@ import type { DemandQueue } from "../queue/demand-queue.ts";
 import { itemMessageOf } from "../queue/item-record.ts";
 import type { ItemInfo } from "../core/item.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
-import { parseTicket } from "../core/ticket.ts";
 import type { Outgoing } from "./pod-events.ts";
 import { inMessages } from "./pod-messages.ts";
 import type { ReplicaLog } from "./replica-log.ts";
@@ -38,8 +37,6 @@ interface Sender {
   readonly listed: Set<string>;
   adds: AddResult[];
   ended: { readonly ticket: string; readonly item: ItemInfo | undefined }[];
-  /** Set if the pod has asked for them in this tick. */
-  unacknowledged?: string[] | undefined;
 }
 
 /** An add that has no reply yet. */
@@ -81,8 +78,8 @@ export class ForwardedAdds {
     return this.#watchLists.length > 0;
   }
 
-  take({ nodeId, incarnation }: Member, forward: Forward, nowMs: number): void {
-    const { round, adds, abandoned, watched, unwatched, acknowledged } = forward;
+  take({ nodeId }: Member, forward: Forward, nowMs: number): void {
+    const { round, adds, abandoned, watched, unwatched } = forward;
     let sender = this.#senders.get(nodeId);
     if (sender?.round !== round) {
       this.forget(nodeId, nowMs);
@@ -106,15 +103,6 @@ export class ForwardedAdds {
       const sequence = this.#queue.sequenceOfForeign(ticket) ?? 0;
       this.#unwatch(nodeId, this.#nameOf({ ticket, sequence }));
     }
-    for (const ticket of acknowledged) {
-      const sequence = this.#queue.sequenceOfForeign(ticket);
-      if (sequence !== undefined) this.#queue.take({ type: "acknowledge", sequence }, nowMs);
-    }
-    if (!forward.wantsUnacknowledged) return;
-    sender.unacknowledged = this.#queue.unacknowledgedTickets().filter((ticket) => {
-      const issuer = parseTicket(ticket);
-      return issuer?.nodeId === nodeId && issuer.incarnation < incarnation;
-    });
   }
 
   /** The queue now has the item of this ticket, if it exists. */
@@ -155,7 +143,7 @@ export class ForwardedAdds {
       waiting?.sender.adds.push(resultOf(waiting.number, "", ""));
     }
     for (const sender of this.#senders.values()) {
-      const hasResults = sender.adds.length + sender.ended.length > 0 || sender.unacknowledged;
+      const hasResults = sender.adds.length + sender.ended.length > 0;
       if (hasResults) routed.push(...takeResults(sender, nowMs));
     }
     return routed;
@@ -186,13 +174,7 @@ export class ForwardedAdds {
     if (reply.kind === "refused") {
       const result = { ...resultOf(number, "", ""), refusal: refusalMessage(reply.refusal) };
       if (reply.refusal.code !== "STORAGE_FULL") sender.adds.push(result);
-      else
-        this.#diskRefusals.push({
-          ...sender,
-          adds: [result],
-          ended: [],
-          unacknowledged: undefined,
-        });
+      else this.#diskRefusals.push({ ...sender, adds: [result], ended: [] });
     } else if (reply.kind === "added") {
       sender.adds.push(resultOf(number, reply.ticket, reply.state));
       if (open.withoutOutcome) return;
@@ -225,11 +207,9 @@ export class ForwardedAdds {
   }
 
   #announce(item: ItemInfo): void {
-    const { ticket, outcome } = item;
+    const { ticket } = item;
     const watchers = this.#watchers.get(this.#nameOf(item)) ?? [];
-    const issuer = (outcome?.run ?? 1) > 1 ? parseTicket(ticket)?.nodeId : undefined;
-    const isUnasked = issuer !== undefined && !watchers.includes(issuer);
-    for (const nodeId of isUnasked ? [...watchers, issuer] : watchers) {
+    for (const nodeId of watchers) {
       this.#senders.get(nodeId)?.ended.push({ ticket, item });
     }
     this.#watchers.delete(this.#nameOf(item));
@@ -252,21 +232,18 @@ function addInput(add: ForwardedAdd, call: number, refusal: WorkRefusal | undefi
     runAtEpochMs: add.runAtEpochMs,
     deadlineMs: add.deadlineMs,
     traceparent: add.traceparent,
-    submitter: add.submitter,
   };
   return { type: "add", call, request, options, ticket, contractTag, refusal };
 }
 
 function takeResults(sender: Sender, nowMs: number): Outgoing[] {
-  const { nodeId: to, round, unacknowledged } = sender;
+  const { nodeId: to, round } = sender;
   const message = (part: Partial<Results>): Outgoing => {
     const value: Results = {
       $typeName: "spillway.queues.v1.Results",
       round,
       adds: part.adds ?? [],
       ended: part.ended ?? [],
-      unacknowledged: part.unacknowledged ?? [],
-      endsUnacknowledged: part.endsUnacknowledged ?? false,
     };
     return { type: "sendToPod", to, kind: { case: "results", value } };
   };
@@ -277,13 +254,7 @@ function takeResults(sender: Sender, nowMs: number): Outgoing[] {
   );
   sender.adds = [];
   sender.ended = [];
-  sender.unacknowledged = undefined;
-  return [
-    ...adds.map((it) => message({ adds: it })),
-    ...ended.map((it) => message({ ended: it })),
-    ...inMessages(unacknowledged ?? [], () => 0).map((it) => message({ unacknowledged: it })),
-    ...(unacknowledged ? [message({ endsUnacknowledged: true })] : []),
-  ];
+  return [...adds.map((it) => message({ adds: it })), ...ended.map((it) => message({ ended: it }))];
 }
 
 function resultOf(number: number, ticket: string, state: string): AddResult {

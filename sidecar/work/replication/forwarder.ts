@@ -89,7 +89,6 @@ export class Forwarder {
   #round = 0;
   #wakesPrimary = false;
   #unsent = nothingUnsent();
-  #unacknowledged: "unwanted" | "wanted" | "received" = "unwanted";
 
   constructor(components: ForwarderComponents, emit: (effect: QueuePodEffect) => void) {
     this.#components = components;
@@ -150,7 +149,6 @@ export class Forwarder {
       runAtEpochMs: sent.runAtEpochMs,
       deadlineMs: sent.deadlineMs,
       traceparent: sent.traceparent,
-      submitter: sent.submitter,
       withoutOutcome: options.withoutOutcome ?? false,
     };
     const pending = { call, message, waiter, refusal, timeoutAtMs: nowMs + responseTimeoutMs };
@@ -191,35 +189,13 @@ export class Forwarder {
     this.#unsent.unwatched.push(ticket);
   }
 
-  /** Scans all watches. */
-  unwatchAll(waiter: object): void {
-    for (const ticket of this.#watched.keys()) this.unwatch(ticket, waiter);
-  }
-
-  acknowledge(ticket: string): void {
-    if (this.#unsent.acknowledged.length < maxPendingAdds) this.#unsent.acknowledged.push(ticket);
-  }
-
-  watchUnacknowledged(): void {
-    if (this.#unacknowledged !== "unwanted") return;
-    this.#unacknowledged = "wanted";
-    this.#unsent.wantsUnacknowledged = true;
-  }
-
   /** Begins a new round, because what was sent or responded so far may have been lost. */
   repeatAll(nowMs: number): void {
     this.#round = this.#randomNumber();
     const pending = [...this.#pending.values()];
     for (const it of pending) it.timeoutAtMs = Math.min(it.timeoutAtMs, nowMs + responseTimeoutMs);
     const adds = pending.map(({ message }) => message);
-    this.#unsent = {
-      adds,
-      abandoned: [],
-      watched: [...this.#watched.keys()],
-      unwatched: [],
-      acknowledged: this.#unsent.acknowledged,
-      wantsUnacknowledged: this.#unacknowledged === "wanted",
-    };
+    this.#unsent = { adds, abandoned: [], watched: [...this.#watched.keys()], unwatched: [] };
   }
 
   /** Refuses the adds that have waited too long. Scans all pending adds. */
@@ -233,12 +209,11 @@ export class Forwarder {
 
   /** Tickets are made only now, when the queue is known. @returns the messages for its primary. */
   flush(): Forward[] {
-    const { adds, abandoned, watched, unwatched, acknowledged, wantsUnacknowledged } = this.#unsent;
-    const entries =
-      adds.length + abandoned.length + watched.length + unwatched.length + acknowledged.length;
+    const { adds, abandoned, watched, unwatched } = this.#unsent;
+    const entries = adds.length + abandoned.length + watched.length + unwatched.length;
     const wakes = this.#wakesPrimary && entries === 0;
     this.#wakesPrimary = false;
-    if (entries === 0 && !wantsUnacknowledged && !wakes) return [];
+    if (entries === 0 && !wakes) return [];
     this.#unsent = nothingUnsent();
     if (unwatched.length > 0) this.#lastBeforeUnwatch = this.#lastNumber;
     // A ticket may be in both lists. Its end is sent last, unless it has a waiter again.
@@ -252,8 +227,7 @@ export class Forwarder {
       ...inMessages(abandoned, () => 0).map((it) => ({ ...empty, abandoned: it })),
       ...inMessages(watched, () => 0).map((it) => ({ ...empty, watched: it })),
       ...inMessages(left, () => 0).map((it) => ({ ...empty, unwatched: it })),
-      ...inMessages(acknowledged, () => 0).map((it) => ({ ...empty, acknowledged: it })),
-      ...(wantsUnacknowledged || wakes ? [{ ...empty, wantsUnacknowledged }] : []),
+      ...(wakes ? [empty] : []),
     ];
   }
 
@@ -280,14 +254,11 @@ export class Forwarder {
       this.#emit({ type: "reply", call: pending.call, reply: replyOf(result, pending) });
     }
     for (const ended of results.ended) {
-      const { ticket, outcome } = ended;
-      // Nobody awaits the outcome of a redriven item, so it is sent unasked.
-      if (!this.#watched.delete(ticket) && (outcome?.run ?? 1) === 1) continue;
+      const { ticket } = ended;
+      if (!this.#watched.delete(ticket)) continue;
       const item = itemOfMessage(ended, this.#components.tickets.demand, nowMs);
       this.#emit({ type: "addedItemEnded", ticket, item: item?.outcome && item });
     }
-    for (const ticket of results.unacknowledged) this.watch(ticket);
-    if (results.endsUnacknowledged) this.#unacknowledged = "received";
   }
 
   #addWaiter(ticket: string, waiter: object = untilOutcome): void {
@@ -322,14 +293,7 @@ export class Forwarder {
 }
 
 function nothingUnsent(): Unsent {
-  return {
-    adds: [],
-    abandoned: [],
-    watched: [],
-    unwatched: [],
-    acknowledged: [],
-    wantsUnacknowledged: false,
-  };
+  return { adds: [], abandoned: [], watched: [], unwatched: [] };
 }
 
 function timedOut({ ticket }: ForwardedAdd): WorkRefusal {

@@ -30,13 +30,11 @@ export function takeAsGroupOfOne(own: OwnQueue, input: QueuePodInput, nowMs: num
     if (refusal === undefined) queue.take(input, nowMs);
     else if (options.origin?.isRepeat === true) queue.take({ ...input, refusal }, nowMs);
     else outbox.push({ type: "reply", call, reply: { kind: "refused", refusal } });
-  } else if (input.type === "acknowledgeTicket") {
-    queue.take({ type: "acknowledge", sequence: queue.sequenceOf(input.ticket) ?? 0 }, nowMs);
   } else if (input.type === "addCancelled" || input.type === "drain" || input.type === "close") {
     if (input.type === "close") log?.close();
     queue.take(input, nowMs);
   } else {
-    return input.type === "watchUnacknowledged" || input.type === "podMessage";
+    return input.type === "podMessage";
   }
   return true;
 }

@@ -20,20 +20,16 @@ export interface Outgoing {
 /** The inputs that only the primary's queue can take. `call` must be positive. */
 export type PrimaryInput = Exclude<
   DemandInput,
-  { readonly type: "add" | "addCancelled" | "acknowledge" | "drain" | "close" }
+  { readonly type: "add" | "addCancelled" | "drain" | "close" }
 >;
 
 export type QueuePodInput =
   /** Works at every pod. The reply has `sequence` 0, because only the primary has the item. */
   | Extract<DemandInput, { readonly type: "add" | "addCancelled" }>
-  /** The named producer has handled this outcome. It may be lost in a failover. */
-  | { readonly type: "acknowledgeTicket"; readonly ticket: string }
   /** Awaits the outcome of an item of a replicated queue, so that `addedItemEnded` follows. */
   | { readonly type: "watchTicket"; readonly ticket: string; readonly waiter?: object }
   /** This waiter has left. The watch ends with its last one. */
   | { readonly type: "unwatchTicket"; readonly ticket: string; readonly waiter: object }
-  /** Also awaits the unacknowledged outcomes that earlier incarnations of this pod awaited. */
-  | { readonly type: "watchUnacknowledged" }
   /** At any other pod than the primary, a channel is closed and a call is refused. */
   | PrimaryInput
   /** The authority's notice. `pods` has the term's members, and others only if this pod is one. */

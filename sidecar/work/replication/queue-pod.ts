@@ -340,17 +340,11 @@ export class QueuePod {
       case "addCancelled":
         this.#forwarder.abandon(input.call);
         return;
-      case "acknowledgeTicket":
-        this.#forwarder.acknowledge(input.ticket);
-        return;
       case "watchTicket":
         this.watch(input.ticket, input.waiter);
         return;
       case "unwatchTicket":
         this.#forwarder.unwatch(input.ticket, input.waiter);
-        return;
-      case "watchUnacknowledged":
-        this.#forwarder.watchUnacknowledged();
         return;
       case "authority": {
         const hadEnded = this.#haveMembersEnded;

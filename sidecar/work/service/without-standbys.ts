@@ -34,9 +34,6 @@ export function withoutStandbys(
     batch: (...args) => byName(args[0]) ?? service.batch(...args),
     liftHolds: (...args) => byName(args[0]) ?? service.liftHolds(...args),
     subscribeOutcomes: (...args) => refusalFor(args[0]) ?? service.subscribeOutcomes(...args),
-    acknowledge: (demand, ticket) => {
-      if (!isStandby(demand)) service.acknowledge(demand, ticket);
-    },
     watch: (ticket, waiter) => !isStandby(demandOf(ticket)) && service.watch(ticket, waiter),
     item: (ticket) => byName(demandOf(ticket)) ?? service.item(ticket),
     explain: (ticket) => byName(demandOf(ticket)) ?? service.explain(ticket),

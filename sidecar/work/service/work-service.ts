@@ -108,13 +108,9 @@ export interface SettlementResult {
   readonly cancelled: boolean;
 }
 
-/** One outcome on an outcome stream. */
+/** One outcome of a subscription. */
 export interface OutcomeEvent {
-  /** Resumes a stream after this event. Opaque, at most 64 characters. */
-  readonly id: string;
   readonly item: ItemInfo;
-  /** The name of the sender that added the item. */
-  readonly submitter?: string | undefined;
   /** The queue is at another pod, so `countReader` does not slow its workers. */
   readonly isFromOtherPod?: boolean;
 }
@@ -198,11 +194,7 @@ export interface ProducerService {
    */
   liftHolds(demand: string, fairnessKey: string | undefined): Promise<Result<LiftedHolds>>;
   /**
-   * Subscribes to the outcomes of a Demand. With `afterId`, the retained outcomes after that event
-   * are replayed first.
-   * @param options.submitter selects the items that were added with this submitter.
-   * @param options.watchesAll makes this pod await the outcomes of all its later adds, also of
-   *   those that are `withoutOutcome`.
+   * Subscribes to the later outcomes of a Demand. They include all that this pod awaits.
    * @param options.onEnd called when the Demand is dropped. No events follow, even if it is
    *   configured again.
    * @param options.onMissing called when the queue lacks items that this pod added. Look them up.
@@ -211,20 +203,11 @@ export interface ProducerService {
   subscribeOutcomes(
     demand: string,
     options: {
-      readonly submitter?: string;
-      readonly afterId?: string;
-      readonly watchesAll?: boolean;
       readonly onEnd?: () => void;
       readonly onMissing?: () => void;
     },
     listener: (event: OutcomeEvent) => void,
   ): Result<Unsubscribe>;
-  /**
-   * The submitter has handled the item's outcome: from now on `subscribeOutcomes` with `submitter`
-   * leaves the item out, also after a redrive. Unknown tickets, unfinished items and items of other
-   * pods are ignored. A crash can lose an acknowledgement, so an outcome may still come twice.
-   */
-  acknowledge(demand: string, ticket: string): void;
   /**
    * Counts a reader that starts (1) or stops (-1) waiting to read the item's result. Unread results
    * apply backpressure to the workers.

@@ -139,11 +139,6 @@ export class WindowPod {
     this.#forwarder.watch(ticket, waiter);
   }
 
-  /** Removes a waiter from all watches. It may be called between two ticks too. */
-  unwatchAll(waiter: object): void {
-    this.#forwarder.unwatchAll(waiter);
-  }
-
   /** The operator grants no terms here, but it tells workers which pod is the primary. */
   report(): PodReport {
     return { term: this.queue && this.#term, replica: undefined, isCurrent: false };
@@ -185,8 +180,6 @@ export class WindowPod {
         return this.#window?.end();
       case "add":
       case "addCancelled":
-      case "acknowledgeTicket":
-      case "watchUnacknowledged":
       case "authority":
       case "replicaWritten":
       case "close":

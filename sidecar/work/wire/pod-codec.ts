@@ -94,8 +94,8 @@ function isValidForward({ round, adds, watched, unwatched }: Forward): boolean {
   );
 }
 
-function isValidResults({ adds, ended, unacknowledged }: Results): boolean {
-  return adds.every(isValidResult) && ended.every(isValidInfo) && unacknowledged.every(isTicket);
+function isValidResults({ adds, ended }: Results): boolean {
+  return adds.every(isValidResult) && ended.every(isValidInfo);
 }
 
 function isValidResult({ number, ticket, refusal }: AddResult): boolean {

@@ -57,10 +57,10 @@ export function isValidRecord({ sequence, item }: QueueRecord): boolean {
  * close the connection, and an invalid ticket the channel.
  */
 function canBeForwarded(item: Item): boolean {
-  const { ticket, state, digest, traceparent, submitter, orderingKey, idempotencyKey } = item;
+  const { ticket, state, digest, traceparent, orderingKey, idempotencyKey } = item;
   const { producerId, worker, schedule, fairnessKey, uniqueKey, batch } = item;
   const strings = [state, digest, traceparent, producerId, worker, schedule, item.kind];
-  const keys = [submitter, orderingKey, idempotencyKey, fairnessKey, uniqueKey, batch];
+  const keys = [orderingKey, idempotencyKey, fairnessKey, uniqueKey, batch];
   const { kind } = item.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (

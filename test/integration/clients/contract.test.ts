@@ -92,7 +92,7 @@ for (const { name, start, suite, hasJobs, isInPostgres } of cases) {
       const [producerSocket = "", workerSocket = ""] = sidecars?.socketPaths ?? [];
       const report = (event: DriverEvent): void => void events.push(event);
       const sockets = { producerSocket, workerSocket };
-      driver = await start({ ...sockets, name, isInPostgres, concurrency, report });
+      driver = await start({ ...sockets, name, concurrency, report });
     });
 
     afterAll(() => driver.close());
@@ -121,7 +121,9 @@ for (const { name, start, suite, hasJobs, isInPostgres } of cases) {
       const tickets = await Promise.all(tasks.map((task) => add(task)));
       expect(await Promise.all(tickets.map((it) => driver.outcome(it)))).toEqual(tasks);
       // Outcomes are reported in order, so a duplicate would come before that of a later item.
-      await seen("outcome", await add({}));
+      const last = await add({});
+      await driver.outcome(last);
+      await seen("outcome", last);
       for (const type of ["started", "outcome"] as const) {
         const reported = eventsOf(type, ...tickets).map((it) => it.ticket);
         expect(reported.toSorted()).toEqual(tickets.toSorted());

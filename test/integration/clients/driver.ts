@@ -80,7 +80,6 @@ export interface DriverSetup {
   readonly workerSocket: string;
   /** Of the Capability that the driver serves, and of the Demand whose outcomes it reports. */
   readonly name: string;
-  readonly isInPostgres: boolean;
   readonly concurrency: number;
   readonly report: (event: DriverEvent) => void;
 }

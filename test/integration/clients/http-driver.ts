@@ -6,18 +6,13 @@ import type { Driver, DriverSetup, ItemOptions, Task } from "./driver.ts";
 
 /** Starts a producer and a worker in this process. */
 export async function startHttpDriver(setup: DriverSetup): Promise<Driver> {
-  const { producerSocket: socket, name, report } = setup;
-  const submitter = setup.isInPostgres ? undefined : "suite";
-  const outcomes = `/v1/demands/${name}/outcomes${submitter ? `?submitter=${submitter}` : ""}`;
-  const stopListening = await listen(socket, outcomes, (_type, { ticket }) => {
-    report({ type: "outcome", ticket });
-  });
+  const { producerSocket: socket, report } = setup;
   const stopWorker = await startWorker(setup);
   return {
     async add(demand, task, options) {
-      const request = post(`/v1/demands/${demand}/items`, task, headersOf(options, submitter));
+      const request = post(`/v1/demands/${demand}/items`, task, headersOf(options));
       // Only the JSON of a batch has `runAt`.
-      const items = [{ request: task, options: { runAt: options.runAt, submitter } }];
+      const items = [{ request: task, options: { runAt: options.runAt } }];
       const {
         ticket,
         problem,
@@ -29,15 +24,13 @@ export async function startHttpDriver(setup: DriverSetup): Promise<Driver> {
     },
     async outcome(ticket) {
       const { outcome } = await call(socket, { path: `/v1/items/${ticket}?wait=60s` });
+      report({ type: "outcome", ticket });
       const { result, error, system } = outcome;
       if (system !== undefined) return { system: system.code };
       return error === undefined ? { result } : { error };
     },
     cancel: (ticket) => call(socket, { method: "DELETE", path: `/v1/items/${ticket}` }),
-    async close() {
-      stopListening();
-      await stopWorker();
-    },
+    close: stopWorker,
   };
 }
 
@@ -85,10 +78,9 @@ async function startWorker(setup: DriverSetup): Promise<() => Promise<void>> {
   };
 }
 
-function headersOf(options: ItemOptions, submitter?: string): Record<string, string> {
+function headersOf(options: ItemOptions): Record<string, string> {
   const { delayMs, deadlineMs } = options;
   const headers = Object.entries({
-    "spillway-submitter": submitter,
     "idempotency-key": options.idempotencyKey,
     "spillway-ordering-key": options.orderingKey,
     "spillway-fairness-key": options.fairnessKey,

@@ -145,7 +145,6 @@ test("each add and watch gets one response and one outcome, for any command sequ
     { weight: 5, arbitrary: kind("add", anyAdd) },
     kind("watch", fc.record({ number: uint64, ticket: tickets })),
     kind("cancel", tickets),
-    kind("acknowledge", tickets),
   );
   const sequences = fc.array(fc.array(commands, { maxLength: 4 }), { maxLength: 3 });
   const opens = fc.record({ producerId: fc.constantFrom("p", "q") }, optional);

@@ -76,43 +76,6 @@ test("a program that exceeds its window loses its stream, and its waiting adds",
   await healthy.send(add(2, { request: jsonOf(windowBytes + 1) })).nth("added", 1);
 });
 
-test("a name belongs to one producer at a time, which may replace its own stream", async () => {
-  const rig = await streamRig();
-  const inUse = { status: "FAILED_PRECONDITION", code: "NAME_IN_USE" };
-  const first = rig.producer({ name: "web", producerId: "p" }).read();
-  await first.nth("opened");
-  for (const producerId of ["q", ""]) {
-    expect(await rig.producer({ name: "web", producerId }).read().ended).toMatchObject(inUse);
-  }
-  await first.send(add(1)).nth("added");
-  const second = rig.producer({ name: "web", producerId: "p" }).read();
-  expect(await first.ended).toMatchObject(inUse);
-  expect(await rig.producer({ name: "web", producerId: "q" }).read().ended).toMatchObject(inUse);
-  await second.halfClose();
-  await rig.producer({ name: "web", producerId: "q" }).read().nth("opened");
-});
-
-test("a program that restarts under its name gets its unacknowledged outcomes", async () => {
-  const rig = await streamRig();
-  const first = rig.producer({ name: "web", producerId: "p" }).read();
-  const added = await first.send(...adds(1, 3)).take("added", 3);
-  const [handled = "", unhandled = "", unfinished = ""] = added.map(({ ticket }) => ticket);
-  first.send({ case: "cancel", value: handled }, { case: "cancel", value: unhandled });
-  await first.take("outcome", 2);
-  await first.send({ case: "acknowledge", value: handled }).send({ case: undefined }).ended;
-  await rig.producer({ name: "other" }).read().send(add(1)).nth("added");
-
-  const second = rig.producer({ name: "web", producerId: "q" }).read();
-  await second.nth("outcome");
-  rig.completeAll();
-  await eventually(() => rig.counts()?.done === 2);
-  await second.halfClose();
-  expect(second.all("outcome")).toMatchObject([
-    { number: 0n, ticket: unhandled },
-    { number: 0n, ticket: unfinished },
-  ]);
-});
-
 test("unread small results stay within the stream's byte budget, and arrive later", async () => {
   const pushes = vi.spyOn(BatchQueue.prototype, "push");
   onTestFinished(() => pushes.mockRestore());
@@ -133,14 +96,14 @@ test("unread small results stay within the stream's byte budget, and arrive late
 
 test("a program that adds and never reads loses its stream at the window", async () => {
   const rig = await streamRig();
-  const producer = rig.producer({ name: "web" });
+  const producer = rig.producer();
   const ready = (): number => rig.counts()?.ready ?? 0;
-  const isNameFree = async (): Promise<boolean> =>
-    (await rig.producer({ name: "web" }).read().halfClose()).status === "OK";
+  // A stream that closes ends its watches.
+  const unwatch = vi.spyOn(rig.web.node.service.work, "unwatch");
   // Each batch fits the window. HTTP/2's own window takes the first responses.
   for (let sent = 0; sent < 9_000 && ready() === sent; sent += 600) {
     producer.send(...adds(sent + 1, 600));
-    await eventually(() => ready() === sent + 600 || (sent > 0 && isNameFree()));
+    await eventually(() => ready() === sent + 600 || unwatch.mock.calls.length > 0);
   }
   expect(await producer.read().halfClose()).toMatchObject({ code: "TOO_MANY_WAITERS" });
 });

@@ -1,9 +1,8 @@
 /** `contract: { json: NAME }` through real sidecars, in a folder that has no .proto file. */
 import { mkdtempSync, rmSync } from "node:fs";
-import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { stringify } from "yaml";
 import { eventually } from "../../support/eventually.ts";
 import { writeFolder } from "../../support/example-folder.ts";
@@ -117,18 +116,6 @@ test("a batch carries scalars and null", async () => {
 test("an empty response to a pushed item is the result null", async () => {
   const { text } = await post("web", "demands/echo/items", '"nothing"', wait);
   expect(JSON.parse(text).outcome.result).toBeNull();
-});
-
-test("a result with line breaks is one line of an event stream", async () => {
-  let events = "";
-  const path = "/v1/demands/echo/outcomes?submitter=me";
-  const stream = get({ socketPath: sidecarOf("web").socketPath, path }, (response) => {
-    response.on("data", (chunk) => (events += chunk)).on("error", () => {});
-  });
-  onTestFinished(() => void stream.destroy());
-  await post("web", "demands/echo/items", "[1,\r\n2]", { "spillway-submitter": "me" });
-  const line = await eventually(() => /^data: (.*"result".*)[\r\n]/m.exec(events)?.[1]);
-  expect(JSON.parse(line).outcome.result).toEqual([1, 2]);
 });
 
 test("an idempotency key treats an equal JSON value as the same request", async () => {

@@ -125,7 +125,7 @@ test("an ordering key keeps its order, and its running item, when the primary st
 
 test("repeated adds get their original tickets after their sidecar, the backup, is killed", async () => {
   const open = (repeat: boolean) => {
-    const value = { demand: "thumbnails", producerId: "program", name: "billing" };
+    const value = { demand: "thumbnails", producerId: "program" };
     const stream = new GrpcCall(grpcClient(`unix:${backup.socketPath}`), produce);
     const adds = (repeat ? [2n, 3n] : [1n, 2n]).map((number) => ({ number, repeat }));
     const commands = adds.map((it) => ({ case: "add", value: it }) as const);
@@ -138,9 +138,8 @@ test("repeated adds get their original tickets after their sidecar, the backup, 
   expect(after[0]).toBe(before[1]);
   const done = [await work(), await work(), await work()];
   expect(done).toEqual([...before, after[1]]);
-  // The first outcome comes because the producer has a name, and has not acknowledged it.
-  const outcomes = await stream.take("outcome", 3);
-  expect(outcomes.map(({ ticket }) => ticket).sort()).toEqual(done.sort());
+  const outcomes = await stream.take("outcome", 2);
+  expect(outcomes.map(({ ticket }) => ticket).sort()).toEqual(after.sort());
 });
 
 /** Each fault returns a function that resolves when the sidecar is running again. */

@@ -1,17 +1,18 @@
 /** A sidecar awaits a limited number of outcomes of a Demand in PostgreSQL. */
 import { expect, onTestFinished, test } from "vitest";
-import { apiLimits } from "../../../sidecar/http/limits.ts";
 import { maxWatches } from "../../../sidecar/work/window/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { PostgresNodes } from "../../support/postgres-nodes.ts";
 import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
-import { open, openStream } from "../../support/socket-client.ts";
+import { open } from "../../support/socket-client.ts";
+import { GrpcCall, grpcClient, produce } from "../../support/grpc-client.ts";
+import { adds } from "../../support/stream-rig.ts";
 
 const path = "/v1/demands/mails/items";
 
 skipUnless(hasPostgres(), needsPostgres)("the limit of watches", () => {
-  test("counts no request that has timed out or closed, and no reader that has left", async () => {
+  test("counts no request that has timed out or closed, and no stream that has ended", async () => {
     const server = await PostgresServer.start();
     onTestFinished(() => server.remove());
     const web = server.uriOf(await server.createDatabase("shop"));
@@ -31,16 +32,17 @@ skipUnless(hasPostgres(), needsPostgres)("the limit of watches", () => {
     await expect(waiting.response).rejects.toThrow();
     await addAndWait();
 
-    const reader = await openStream(nodes.socketOf("web"), "/v1/demands/mails/outcomes");
-    for (let left = maxWatches - 1; left > 0; left -= apiLimits.batchItems) {
-      const items = Array.from({ length: Math.min(left, apiLimits.batchItems) }, () => ({
-        request: {},
-      }));
-      await nodes.call("web", `POST ${path}/batch`, { items });
+    const stream = new GrpcCall(grpcClient(`unix:${nodes.socketOf("web")}`), produce).read();
+    stream.send({ case: "open", value: { demand: "mails" } });
+    const { windowCommands } = await stream.nth("opened");
+    for (let sent = 0; sent < maxWatches - 1; sent += windowCommands) {
+      const count = Math.min(maxWatches - 1 - sent, windowCommands);
+      await stream.send(...adds(sent + 1, count)).take("added", sent + count);
     }
     expect(await addAndWait()).toHaveProperty("ticket");
+    await stream.send(...adds(maxWatches, 1)).take("added", maxWatches);
     expect(await addAndWait()).toMatchObject({ code: "TOO_MANY_WAITERS" });
-    reader.close();
+    stream.cancel();
     await eventually(async () => "ticket" in (await addAndWait()));
   }, 300_000);
 });

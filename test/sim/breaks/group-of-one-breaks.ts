@@ -150,8 +150,8 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     name: "probe-is-answered",
     checker: "alone",
     file: `${folder}group-of-one.ts`,
-    from: ' || input.type === "podMessage";',
-    to: ";",
+    from: 'return input.type === "podMessage";',
+    to: "return false;",
   },
   {
     name: "heartbeats-wake-it",

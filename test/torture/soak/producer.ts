@@ -113,10 +113,12 @@ function abandonWaits(store: string): void {
     const { id } = await demand.add(newTask(), { delayMs });
     await abandonRequest({ path: `/v1/items/${id}?wait=60s` });
   });
-  // A pod goes on watching new items for a reader that may return, so these items must end.
-  every(8_000, `${store} abandoned stream`, () =>
-    abandonRequest({ path: `/v1/demands/${store}-pushed/outcomes` }),
-  );
+  every(8_000, `${store} abandoned stream`, async () => {
+    const leaving: Tasks = new Demand(store);
+    leaving.handler(() => undefined);
+    await leaving.add(newTask(), { delayMs });
+    await leaving.close({ graceMs: 0 });
+  });
 }
 
 function useSessions(): void {

@@ -14,7 +14,7 @@ from spillway._admin import Admin, ItemFilter, OnProgress
 from spillway._contract import Contract, JsonContract, Request, Result
 from spillway._errors import SpillwayError, check_option, check_seconds, cut
 from spillway._flows import Flow, Wait, run, run_async
-from spillway._forks import forked_error, is_loading_in_uwsgi, this_process
+from spillway._forks import is_loading_in_uwsgi, this_process
 from spillway._items import (
     BatchStatus,
     BulkResult,
@@ -65,9 +65,6 @@ class _Ticket(Generic[Result]):
         if self._entry and self._entry.has_ended():
             return self._entry
         if self._producer.is_inherited():
-            if self._demand._opening.name:
-                advice = "Only one process can use a producer_name. Use the ticket there."
-                raise forked_error("The ticket", advice)
             self._own_producer = None
         self._entry = entry = self._producer.watch(self.id, self._entry)
         return entry
@@ -168,9 +165,8 @@ class _Demand(Generic[Request, Result]):
         *,
         socket: str | None = None,
         on_outcome: Callable[[Outcome[Result]], object] | None = None,
-        producer_name: str | None = None,
     ) -> None:
-        """Connects at its first use, or at once if it has a `producer_name`.
+        """Connects at its first use.
 
         Args:
             name: The name of the Demand's manifest.
@@ -179,29 +175,18 @@ class _Demand(Generic[Request, Result]):
             on_outcome: Gets the outcome of each add, one at a time, in a thread, and in a fresh
                 copy of the present `contextvars`. If it is asynchronous, it runs in the event loop
                 that uses an `AsyncDemand`, or else in one of its own.
-            producer_name: With it, `on_outcome` also gets the outcomes for which it has not
-                returned in an earlier process with this name. It may get one twice. Only one
-                process at a time can use a name.
         """
-        if producer_name and on_outcome is None:
-            raise TypeError("producer_name needs on_outcome, which gets the outcomes")
         check_connection(name, contract, socket)
         contract = contract or JsonContract(name)
         check_option("on_outcome", on_outcome, not on_outcome or callable(on_outcome), "callable")
-        is_name = isinstance(producer_name, str | None)
-        check_option("producer_name", producer_name, is_name, "a string")
         self.name = name
         self._contract, self._socket, self._on_outcome = contract, socket, on_outcome
         self._context = copy_context()
-        self._opening = pb.OpenProducer(
-            demand=name, contract=contract.description, name=producer_name
-        )
+        self._opening = pb.OpenProducer(demand=name, contract=contract.description)
         # Each process has its own (_forks.py).
         self._locks: dict[object, threading.Lock] = {}
         self._producers: dict[object, Producer] = {}
         self._is_closed = False
-        if producer_name:
-            self._producer()
 
     def _lock(self) -> threading.Lock:
         return self._locks.setdefault(this_process(), threading.Lock())

@@ -134,7 +134,6 @@ class Producer(Stream):
         request.commands[0].open.producer_id = secrets.token_urlsafe(16)
         title = f"Demand {opening.demand}"
         super().__init__(title, socket, "Produce", pb.ProduceResponse, request.SerializeToString())
-        self._is_named = bool(opening.name)
         self._owner, self._handler, self._context = weakref.ref(owner), handler, context
         # This loop awaits what the handler returns. It is the one that has last waited here.
         self._loop = loop
@@ -263,8 +262,6 @@ class Producer(Stream):
         with self.lock:
             self._stopping.set()
             self._sendable.notify()
-        # The last acknowledgements get a moment to arrive.
-        self._thread.join(1 if self._is_named else 0)
         self._abort()
         self._thread.join(1)
 
@@ -411,8 +408,8 @@ class Producer(Stream):
             own = pb.Outcome()
             own.CopyFrom(outcome)
             self._end(entry, own)
-        if entry.goes_to_handler if entry else self._is_named and outcome.number == 0:
-            self._outcomes.put(outcome)
+            if entry.goes_to_handler:
+                self._outcomes.put(outcome)
 
     def _take_response(self, sent: pb.Called) -> None:
         if call := self._sent_calls.pop(sent.number, None):
@@ -460,12 +457,8 @@ class Producer(Stream):
             if self.is_inherited():
                 leave_child(error)
             log.exception("on_outcome of the %s failed for item %s.", self.title, outcome.ticket)
-            return
         if self.is_inherited():
             leave_child(None)
-        if self._is_named:
-            with self.lock:
-                self._send(pb.ProduceRequest(commands=[{"acknowledge": outcome.ticket}]))
 
     def _watch_adds(self) -> None:
         """Gives up adds that cannot reach the sidecar, warns of slow ones, and ends watches."""

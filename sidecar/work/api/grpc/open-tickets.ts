@@ -48,7 +48,6 @@ export class OpenTickets {
   readonly #toPoll = new Set<string>();
   /** Tickets whose `cancel` has not reached their queue yet. */
   readonly #toCancel = new Set<string>();
-  #name: string | undefined;
   #lookups = 0;
   #cancelPoll: (() => void) | undefined;
   #unsubscribe: Unsubscribe | undefined;
@@ -61,10 +60,7 @@ export class OpenTickets {
     return this.#waiters.size;
   }
 
-  /**
-   * @param name the producer's name. Its unacknowledged outcomes are reported with the number 0.
-   */
-  subscribe(demand: string, name: string | undefined): Refusal | undefined {
+  subscribe(demand: string): Refusal | undefined {
     const { work, stream } = this.#components;
     const options = {
       onEnd: () =>
@@ -74,12 +70,6 @@ export class OpenTickets {
     const subscribed = work.subscribeOutcomes(demand, options, (event) => this.#onEvent(event));
     if (!subscribed.ok) return subscribed.refusal;
     this.#unsubscribe = subscribed.value;
-    this.#name = name;
-    if (name === undefined) return undefined;
-    const earlier = work.subscribeOutcomes(demand, { submitter: name, afterId: "0" }, (event) =>
-      this.#onEvent(event),
-    );
-    if (earlier.ok) earlier.value();
     return undefined;
   }
 
@@ -139,20 +129,11 @@ export class OpenTickets {
   #onEvent(event: OutcomeEvent): void {
     const { item } = event;
     if (!this.#waiters.has(item.ticket)) {
-      if (this.#unmatched.size === 0) setImmediate(() => this.#watchUnmatched());
+      if (this.#unmatched.size === 0) setImmediate(() => this.#unmatched.clear());
       this.#unmatched.set(item.ticket, event);
     } else if (this.#components.stream.isFull && !slowsWorkers(event)) {
       this.#toLookUp.add(item.ticket);
     } else this.#report(item.ticket, { ok: true, value: item });
-  }
-
-  #watchUnmatched(): void {
-    const events = [...this.#unmatched.values()];
-    this.#unmatched.clear();
-    for (const { item, submitter } of events) {
-      if (submitter !== undefined && submitter === this.#name)
-        this.add({ number: 0n }, item.ticket, true);
-    }
   }
 
   #lookUpAll(): void {

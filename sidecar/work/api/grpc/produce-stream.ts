@@ -19,11 +19,9 @@
  * it waits for. The queue knows which (producer id, number) it has accepted, because that is part
  * of the item's record. So whether the connection broke or the sidecar was killed, the program
  * opens a new stream, watches its open tickets and repeats its pending adds. A repeat gets the
- * ticket of the first add. If the old stream of a named producer still seems open, the new one
- * replaces it.
+ * ticket of the first add.
  *
- * If the program dies, its items continue, and its adds that wait for capacity are withdrawn. A
- * program that restarts under the same name gets the outcomes that were not acknowledged.
+ * If the program dies, its items continue, and its adds that wait for capacity are withdrawn.
  *
  * Source of the numbering: D. Ongaro, "Consensus: Bridging Theory and Practice", 2014, §6.3.
  */
@@ -54,16 +52,9 @@ import { OpenTickets, type Waiter } from "./open-tickets.ts";
 import { outcomeBytes, outcomeOf, ProducerCalls } from "./producer-calls.ts";
 import { ProgramContract } from "./program-contract.ts";
 
-/** The open stream of each named producer, by Demand and name. All listeners share one map. */
-export type ProducerNames = Map<
-  string,
-  { readonly producerId: string; readonly stream: ServerStream<ProduceEvent> }
->;
-
 export interface ProduceContext {
   readonly work: WorkService;
   readonly timers: Timers;
-  readonly names: ProducerNames;
 }
 
 const maxProducerIdLength = 64;
@@ -110,19 +101,15 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
 
   open(): Result<this> {
     const { demand, producerId } = this.#open;
-    const name = this.#open.name || undefined;
     const fault =
       producerId.length > maxProducerIdLength
         ? `producer_id has ${producerId.length} characters. Use at most ${maxProducerIdLength}.`
-        : (validateKey("producer_id", producerId || undefined) ?? validateKey("name", name));
+        : validateKey("producer_id", producerId || undefined);
     if (fault !== undefined) return refusal("INVALID_ARGUMENT", fault);
     const contract = this.#contract.current();
     if (!contract.ok) return contract;
-    const refused = this.#claimName() ?? this.#tickets.subscribe(demand, name);
-    if (refused !== undefined) {
-      this.onClose();
-      return { ok: false, refusal: refused };
-    }
+    const refused = this.#tickets.subscribe(demand);
+    if (refused !== undefined) return { ok: false, refusal: refused };
     this.#send({
       case: "opened",
       value: { $typeName: "spillway.app.v1.ProducerOpened", ...this.#window.size },
@@ -150,9 +137,6 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
         return undefined;
       case "call":
         return this.#call(kind.value);
-      case "acknowledge":
-        this.#context.work.acknowledge(this.#open.demand, kind.value);
-        return undefined;
       case "open":
       case undefined:
         return unexpectedCommand;
@@ -172,8 +156,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
 
   onHalfClose(): void {
     this.#isHalfClosed = true;
-    // Deferred until the outcomes of earlier producers with this name have been found.
-    setImmediate(() => this.#endIfDone());
+    this.#endIfDone();
   }
 
   onClose(): void {
@@ -182,28 +165,6 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     // Newest first. Otherwise a small add could overtake a large one that was just withdrawn.
     for (const waiting of [...this.#waiting].reverse()) waiting.abort();
     for (const event of this.#unread.keys()) this.#markRead(event);
-    const { names } = this.#context;
-    if (names.get(this.#nameKey)?.stream === this.#stream) names.delete(this.#nameKey);
-  }
-
-  get #nameKey(): string {
-    return `${this.#open.demand}/${this.#open.name}`;
-  }
-
-  #claimName(): Refusal | undefined {
-    const { name, producerId } = this.#open;
-    if (name === "") return undefined;
-    const holder = this.#context.names.get(this.#nameKey);
-    const detail =
-      `Another producer has an open stream with the name ${name}. Stop it, or give each process ` +
-      "a name of its own.";
-    const inUse = { code: "NAME_IN_USE", detail } as const;
-    if (holder !== undefined && (producerId === "" || holder.producerId !== producerId))
-      return inUse;
-    // The same producer has reconnected before the sidecar noticed that its old stream closed.
-    holder?.stream.end(inUse);
-    this.#context.names.set(this.#nameKey, { producerId, stream: this.#stream });
-    return undefined;
   }
 
   #takeCredit(number: bigint, sizeBytes: number): Refusal | undefined {
@@ -252,10 +213,9 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   }
 
   #optionsOf(add: Add, waiter: Waiter | undefined): AddOptions {
-    const { producerId, name } = this.#open;
+    const { producerId } = this.#open;
     // A spread would double the cost of this function.
     return Object.assign(optionsOfAdd(add), {
-      submitter: name || undefined,
       withoutOutcome: add.withoutOutcome,
       waiter,
       origin:

@@ -77,10 +77,6 @@ const maxAttempts = {
   maximum: maxAttemptsLimit,
   description: "Instead of `retry.maxAttempts` of the Demand.",
 } as const;
-const submitter = {
-  ...key,
-  description: "Name of the sender. A stream of outcomes can be limited to it.",
-} as const;
 const traceparent = {
   type: "string",
   description: "W3C trace context. It is ignored if malformed.",
@@ -113,7 +109,6 @@ export const addHeadersSchema = {
     "spillway-if-exists": ifExists,
     "spillway-kind": kind,
     "spillway-max-attempts": maxAttempts,
-    "spillway-submitter": keyHeader(submitter),
     traceparent,
     prefer: {
       type: "string",
@@ -139,7 +134,6 @@ export const addOptionsSchema = {
     ifExists,
     kind,
     maxAttempts,
-    submitter,
     traceparent,
   },
 } as const;
@@ -158,7 +152,6 @@ export interface AddOptionsInput {
   readonly ifExists?: "replace" | "keep" | undefined;
   readonly kind?: string | undefined;
   readonly maxAttempts?: number | undefined;
-  readonly submitter?: string | undefined;
   readonly traceparent?: string | undefined;
 }
 
@@ -174,7 +167,6 @@ export interface AddHeaders {
   readonly "spillway-if-exists"?: "replace" | "keep";
   readonly "spillway-kind"?: string;
   readonly "spillway-max-attempts"?: number;
-  readonly "spillway-submitter"?: string;
   readonly traceparent?: string;
   readonly prefer?: string;
 }
@@ -195,7 +187,6 @@ export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
     ifExists: headers["spillway-if-exists"],
     kind: headers["spillway-kind"],
     maxAttempts: headers["spillway-max-attempts"],
-    submitter: decodeKeyHeader(headers["spillway-submitter"]),
     traceparent: headers.traceparent,
   };
   return resolveAddOptions(input, (field) => `headers.${headerNames[field]}`);
@@ -212,7 +203,6 @@ const headerNames: Readonly<Record<Exclude<keyof AddOptionsInput, "runAt">, stri
   ifExists: "Spillway-If-Exists",
   kind: "Spillway-Kind",
   maxAttempts: "Spillway-Max-Attempts",
-  submitter: "Spillway-Submitter",
   traceparent: "traceparent",
 };
 
@@ -231,13 +221,7 @@ export function addOptionsOfJson(input: AddOptionsInput, at: string): Result<Add
   return resolveAddOptions(input, (field) => `${at}.${field}`);
 }
 
-const keyFields = [
-  "idempotencyKey",
-  "orderingKey",
-  "fairnessKey",
-  "uniqueKey",
-  "submitter",
-] as const;
+const keyFields = ["idempotencyKey", "orderingKey", "fairnessKey", "uniqueKey"] as const;
 
 function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<AddOptions> {
   for (const field of keyFields) {
@@ -271,7 +255,6 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
     keepExisting: input.ifExists === "keep" || undefined,
     kind: input.kind,
     maxAttempts: input.maxAttempts,
-    submitter: input.submitter,
     withoutOutcome: true,
     traceparent: validTraceparent(input.traceparent),
   };

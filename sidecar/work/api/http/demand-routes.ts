@@ -1,8 +1,7 @@
-/** The routes that show this node's Demands, list their items, and stream their outcomes. */
+/** The routes that show this node's Demands, and list their items. */
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { DemandReport } from "../../../reports/demand-report.ts";
-import type { StreamingContext, WorkContext } from "./work-context.ts";
-import { OutcomeFeed } from "./outcome-feed.ts";
+import type { WorkContext } from "./work-context.ts";
 import { limitNames } from "../../items/limiter.ts";
 import { cursorAfter, listedBytes } from "../../service/item-pages.ts";
 import { encodeItemJson } from "./item-json.ts";
@@ -362,57 +361,8 @@ function encodePage(
   ]);
 }
 
-interface OutcomesRoute {
-  Params: { demand: string };
-  Querystring: { submitter?: string };
-  Headers: { "last-event-id"?: string };
-}
-
-function outcomesRoute(app: FastifyInstance, context: StreamingContext): void {
-  app.route<OutcomesRoute>({
-    method: "GET",
-    url: "/v1/demands/:demand/outcomes",
-    schema: {
-      ...tag,
-      operationId: "streamOutcomes",
-      summary:
-        "Streams the outcomes. There is one event `outcome` for each. Its data is the item. To continue after an event, send its id as `Last-Event-ID`.",
-      description:
-        "Open the stream before you add, or add with a `submitter`. Until a stream has been " +
-        "opened, a pod of a replicated queue awaits only the outcomes that somebody has asked for.",
-      params: demandParams,
-      querystring: closedObject({
-        submitter: {
-          ...text,
-          minLength: 1,
-          maxLength: 256,
-          description: "Only items that were added with this `submitter`.",
-        },
-      }),
-      headers: {
-        type: "object",
-        properties: { "last-event-id": { ...text, maxLength: 64, pattern: "^[ -~]*$" } },
-      },
-      response: {
-        200: {
-          description: "Events, until you close the connection. A comment comes every 15 s.",
-          content: { "text/event-stream": { schema: responseObject({}) } },
-        },
-        ...problemResponses("UNKNOWN_DEMAND"),
-      },
-    },
-    handler: async (request, reply) => {
-      const feed = new OutcomeFeed(context, request.params.demand, request.query.submitter);
-      const afterId = request.headers["last-event-id"];
-      const refusal = feed.start(reply, afterId === "" ? undefined : afterId);
-      return refusal === undefined ? reply : sendProblem(reply, refusal);
-    },
-  });
-}
-
-export function demandRoutes(app: FastifyInstance, context: StreamingContext): void {
+export function demandRoutes(app: FastifyInstance, context: WorkContext): void {
   listDemandsRoute(app, context, "demand");
   getDemandRoute(app, context);
   itemsRoute(app, context);
-  outcomesRoute(app, context);
 }

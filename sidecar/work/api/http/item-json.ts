@@ -81,7 +81,7 @@ const maxJsonBytes = 33_554_432;
 type Contracts = Pick<WorkService, "contractOf">;
 type Work = Pick<WorkService, "contractOf" | "clocks">;
 
-/** Caches the JSON of items, because hundreds of clients may wait for the same one or stream it. */
+/** Caches the JSON of items, because hundreds of clients may wait for the same one. */
 const smallCache = new WeakMap<ItemInfo, Buffer>();
 
 /** Only the last large item is cached. No budget counts this memory, and an item may live long. */

@@ -21,7 +21,6 @@ const routes = [
   ["GET", "/v1/demands", "/v1/demands"],
   ["GET", "/v1/demands/pictures", "/v1/demands/:demand"],
   ["GET", "/v1/demands/pictures/items", "/v1/demands/:demand/items"],
-  ["GET", "/v1/demands/pictures/outcomes", "/v1/demands/:demand/outcomes"],
   ["GET", "/v1/capabilities", "/v1/capabilities"],
   ["GET", "/v1/capabilities/resizer", "/v1/capabilities/:capability"],
   ["POST", "/v1/capabilities/resizer/pull", "/v1/capabilities/:capability/pull"],
@@ -59,8 +58,7 @@ describe("the HTTP routes for applications", () => {
     expect(app.hasRoute({ method, url: pattern })).toBe(true);
     // Which handler ran, told by the router itself.
     const { server, app: running, metrics } = await apiFixture();
-    const streams = ["outcomes", "presence"].some((end) => url.endsWith(end));
-    if (streams) {
+    if (url.endsWith("presence")) {
       setTimeout(() => void server.close(0), 50);
     }
     const payload = url.endsWith("pull") ? { wait: "0s" } : {};
@@ -100,14 +98,12 @@ const headerNames = [
   "spillway-delay",
   "spillway-deadline",
   "spillway-ordering-key",
-  "spillway-submitter",
   "spillway-presence",
   "spillway-ttl",
   "spillway-max-age",
   "spillway-tags",
   "if-match",
   "if-none-match",
-  "last-event-id",
   "traceparent",
 ];
 const types = [
@@ -150,7 +146,7 @@ test("no body, header or path causes a 5xx, and every refusal has a problem body
   const { app, node } = await apiFixture();
   const pull = node.pull.bind(node);
   node.pull = (capability, options) => pull(capability, { ...options, waitMs: 0 });
-  const fuzzed = routes.filter(([, url]) => !/outcomes|presence|openapi/.test(url));
+  const fuzzed = routes.filter(([, url]) => !/presence|openapi/.test(url));
   await fc.assert(
     fc.asyncProperty(
       fc.constantFrom(...fuzzed),

@@ -80,16 +80,14 @@ describe("the ops listener", () => {
     expect((await call(`${path}&values=true`)).json()).toMatchObject({ code: "INVALID_ARGUMENT" });
   });
 
-  test.each([
-    "Idempotency-Key",
-    "Spillway-Unique-Key",
-    "Spillway-Ordering-Key",
-    "Spillway-Submitter",
-  ])("refuses the header %s, which could reach another client's item", async (name) => {
-    const { call } = opsServer();
-    const answer = await call("/v1/demands/pictures/items", { [name]: "order-17" }, "POST", {});
-    expect(answer.json()).toMatchObject({ status: 400, fieldPath: `headers.${name}` });
-  });
+  test.each(["Idempotency-Key", "Spillway-Unique-Key", "Spillway-Ordering-Key"])(
+    "refuses the header %s, which could reach another client's item",
+    async (name) => {
+      const { call } = opsServer();
+      const answer = await call("/v1/demands/pictures/items", { [name]: "order-17" }, "POST", {});
+      expect(answer.json()).toMatchObject({ status: 400, fieldPath: `headers.${name}` });
+    },
+  );
 
   test("names another item in an explanation only with a token", async () => {
     const { node, call, withToken } = opsServer();

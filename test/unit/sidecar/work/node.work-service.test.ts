@@ -92,30 +92,6 @@ test("dead items are read with their request and errors, and redriven by ticket"
   });
 });
 
-test("an acknowledged outcome is no longer replayed to its submitter", async () => {
-  const cluster = new NodeCluster();
-  const work = workOf(await cluster.start("node", { demands: [{ name: "ask" }] }));
-  const add = async (): Promise<string> => {
-    const added = await work.add("ask", new Uint8Array(), { submitter: "mailer" });
-    return added.ok ? added.value.ticket : "";
-  };
-  const replayed = (submitter?: string): string[] => {
-    const tickets: string[] = [];
-    const options = { submitter, afterId: "" };
-    const stop = work.subscribeOutcomes("ask", options, ({ item }) => tickets.push(item.ticket));
-    if (stop.ok) stop.value();
-    return tickets;
-  };
-  const [handled, unhandled] = [await add(), await add()];
-  // Too early: it has no outcome yet.
-  work.acknowledge("ask", unhandled);
-  for (const ticket of [handled, unhandled]) await work.cancel(ticket);
-  for (const ticket of [handled, "rubbish"]) work.acknowledge("ask", ticket);
-  work.acknowledge("nothing", unhandled);
-  expect(replayed("mailer")).toEqual([unhandled]);
-  expect(replayed()).toEqual([handled, unhandled]);
-});
-
 test("a running lease has the checkpoint of its delivery, and then the one that it has saved", async () => {
   const cluster = new NodeCluster();
   const echo = [{ name: "echo" }];

@@ -6,16 +6,10 @@ import { apiLimits } from "../../../../../sidecar/http/limits.ts";
 import { apiFixture } from "../../../../support/api-fixture.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
-import {
-  open,
-  openStream,
-  socketCall,
-  type SocketCall,
-} from "../../../../support/socket-client.ts";
+import { open, socketCall, type SocketCall } from "../../../../support/socket-client.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 const mebibyte = 1024 * 1024;
-const outcomes = "/v1/demands/pictures/outcomes";
 const message = Buffer.concat([Buffer.from([0x0a, 0x80, 0x80, 0x40]), Buffer.alloc(mebibyte, 97)]);
 
 /** Its time stands still, so nobody is too late. */
@@ -88,7 +82,6 @@ describe.each([
       "a pull",
       { method: "POST", path: "/v1/capabilities/resizer/pull", headers: json, body: "{}" },
     ],
-    ["a stream", { path: outcomes, headers: { "last-event-id": "0" } }],
   ])("waits for the budget in %s, and small responses pass it", async (_, call) => {
     const sidecar = await sidecarWith(3 * mebibyte);
     const { budget, node, socketPath } = sidecar;
@@ -124,51 +117,4 @@ test("a response that is never read blocks others only until its timeout", async
   const waiting = socketCall(socketPath, { path: "/v1/items/t1" });
   await time.elapse(apiLimits.responseTimeoutMs);
   expect(JSON.parse((await waiting).text)).toMatchObject({ state: "done" });
-});
-
-const idsOf = (events: string) => [...events.matchAll(/^id: (.*)$/gm)].map(([, id]) => id);
-
-test("a stream that falls behind takes a quarter of the budget, and misses nothing", async () => {
-  const { addResult, askWithoutReading, socketPath, budget } = await sidecarWith(10 * mebibyte);
-  const slow = await askWithoutReading({ path: outcomes });
-  const fast = await openStream(socketPath, outcomes);
-  for (let n = 1; n <= 8; n++) {
-    await addResult();
-    await eventually(() => fast.events.length === n);
-  }
-  await eventually(() => budget.usedBytes <= budget.limitBytes / 4);
-  let events = "";
-  slow.setEncoding("utf8").on("data", (chunk: string) => (events += chunk));
-  await eventually(() => idsOf(events).length >= 8);
-  expect(idsOf(events)).toEqual(fast.events.map(({ id }) => id));
-});
-
-test("the queue is notified of a stream's unread results until they are read or it closes", async () => {
-  const { addResult, askWithoutReading, node } = await sidecarWith(4 * mebibyte);
-  let unread = 0;
-  node.countReader = (_item, change) => void (unread += change);
-  const slow = await askWithoutReading({ path: outcomes });
-  for (let n = 0; n < 6; n++) await addResult();
-  expect(unread).toBe(5);
-  slow.resume();
-  await eventually(() => unread === 0);
-  slow.pause();
-  for (let n = 0; n < 3; n++) await addResult();
-  slow.destroy();
-  await eventually(() => unread === 0);
-});
-
-test("a stream closes if outcomes were dropped while it was behind", async () => {
-  const { addResult, askWithoutReading, node } = await sidecarWith(4 * mebibyte);
-  const slow = await askWithoutReading({ path: outcomes });
-  for (let n = 0; n < 4; n++) await addResult();
-  vi.spyOn(node, "subscribeOutcomes").mockReturnValue({ ok: true, value: () => undefined });
-  expect(idsOf(await text(slow))).toHaveLength(2);
-});
-
-test("a client that resumes a stream gets all retained results, even more than the budget", async () => {
-  const { addResult, socketPath } = await sidecarWith(4 * mebibyte);
-  for (let n = 0; n < 8; n++) await addResult();
-  const { events } = await openStream(socketPath, outcomes, { "last-event-id": "0" });
-  await eventually(() => events.length === 8);
 });

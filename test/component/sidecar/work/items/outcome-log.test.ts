@@ -80,7 +80,6 @@ describe("dead items that were redriven", () => {
       rig.effects.length = 0;
     }
     expect(rig.queue.snapshot(rig.nowMs).counts).toMatchObject({ dead: 1, done: 63 });
-    expect(rig.queue.outcomes(0, 100)).toHaveLength(64);
     await eventually(() => {
       collectGarbage();
       expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(16 * mebibyte);

@@ -60,18 +60,17 @@ function fixture() {
 
 const event = (n: number) => () => ({
   event: "e",
-  id: String(n),
   data: { n, pad: "x".repeat(100) },
 });
 
 describe("an event stream", () => {
-  test("writes id, event and data in one line of JSON", () => {
+  test("writes event and data in one line of JSON", () => {
     const { stream, response } = fixture();
-    stream.push(() => ({ event: "outcome", id: "7", data: { text: "a\nb" } }));
+    stream.push(() => ({ event: "outcome", data: { text: "a\nb" } }));
     stream.push(() => ({ event: "presence", data: 1 }));
     expect(response.status).toBe(200);
     expect(response.written.join("")).toBe(
-      'id: 7\nevent: outcome\ndata: {"text":"a\\nb"}\n\nevent: presence\ndata: 1\n\n',
+      'event: outcome\ndata: {"text":"a\\nb"}\n\nevent: presence\ndata: 1\n\n',
     );
   });
 
@@ -96,7 +95,7 @@ describe("an event stream", () => {
     await time.elapse(0);
     await new Promise(setImmediate);
     expect(rendered).toBe(10);
-    const ids = [...response.written.join("").matchAll(/^id: (\d)$/gm)].map(([, id]) => Number(id));
+    const ids = [...response.written.join("").matchAll(/"n":(\d)/g)].map(([, id]) => Number(id));
     expect(ids).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
   });
 
@@ -114,6 +113,18 @@ describe("an event stream", () => {
     await time.elapse(0);
     expect(seen.join(" ")).toBe("a b others others c d others others e others");
     expect(response.written.join("").match(/data/g)).toHaveLength(5);
+  });
+
+  test("takes at most a quarter of the budget for a client that does not read", async () => {
+    const { stream, response, components } = fixture();
+    const pending = { render: event(1), sizeBytes: 100_000 };
+    response.taking = false;
+    expect([1, 2, 3].map(() => stream.tryPush(pending))).toEqual([true, true, false]);
+    const pushed = stream.pushWhenRead(pending);
+    response.take();
+    expect(await pushed).toBe(true);
+    stream.end();
+    expect(components.budget.usedBytes).toBe(0);
   });
 
   test("disconnects a client that reads nothing for 30 s, once, and counts it", async () => {

@@ -83,76 +83,31 @@ describe("an outcome", () => {
       ...looked,
       createdAtMs: expect.closeTo(looked.createdAtMs, -2),
     });
-    expect(pods.feed(adder, { afterId: feed[0]?.id ?? "" })).toEqual(feed.slice(1));
     expect(otherFeed).toEqual([]);
   });
 
-  test("that its add did not ask for comes only with a watch, a name or a reader of all", async () => {
+  test("that its add did not ask for comes only with a watch", async () => {
     const pods = await ReplicatedPods.start();
     const adder = pods.role("forwarder");
     const feed = pods.feed(adder);
-    const add = (submitter?: string) => pods.add(adder, { withoutOutcome: true, submitter });
-    const [_unwanted, ...wanted] = [await add(), await add(), await add("billing")];
-    adder.work.watch(wanted[0], {});
-    pods.feed(adder, { watchesAll: true });
-    const last = await add();
-    for (let count = 0; count < 4; count++) await pods.work();
-    expect(feed.map(({ item }) => item.ticket)).toEqual([...wanted, last]);
+    const add = () => pods.add(adder, { withoutOutcome: true });
+    const [_unwanted, wanted] = [await add(), await add()];
+    adder.work.watch(wanted, {});
+    for (let count = 0; count < 2; count++) await pods.work();
+    expect(feed.map(({ item }) => item.ticket)).toEqual([wanted]);
   });
 
-  test("whose caller has left comes only for a name or for a wait that still runs", async () => {
+  test("whose caller has left comes only for a wait that still runs", async () => {
     const pods = await ReplicatedPods.start();
     const adder = pods.role("forwarder");
     const [feed, waiter] = [pods.feed(adder), {}];
-    const add = (submitter?: string) => pods.add(adder, { waiter, submitter });
-    const [timedOut, awaited, named] = [await add(), await add(), await add("billing")];
+    const add = () => pods.add(adder, { waiter });
+    const [timedOut, awaited] = [await add(), await add()];
     void adder.work.waitForItem(awaited, 300_000);
     await pods.value(adder.work.waitForItem(timedOut, 100));
-    for (const ticket of [timedOut, awaited, named]) adder.work.unwatch(ticket, waiter);
-    for (let count = 0; count < 3; count++) await pods.work();
-    expect(feed.map(({ item }) => item.ticket)).toEqual([awaited, named]);
-  });
-
-  test("of a redriven item also goes to the pod that added it", async () => {
-    const pods = await ReplicatedPods.start();
-    const feed = pods.feed(pods.role("forwarder"));
-    const ticket = await pods.add(pods.role("forwarder"));
-    const error = { code: "BAD", message: "it is bad", retryable: false, details: "" };
-    await pods.work({ kind: "reject", error });
-    await pods.value(pods.role("backup").work.redrive(ticket));
-    await pods.work();
-    expect(feed.map(({ item }) => item.state)).toEqual(["dead", "done"]);
-  });
-
-  test("reaches a named producer after its sidecar's restart, unless it is acknowledged", async () => {
-    const pods = await ReplicatedPods.start();
-    const named = { submitter: "billing", afterId: "0" };
-    const first = pods.role("forwarder");
-    const tickets = [];
-    for (const pod of [first, first, first, pods.role("backup")]) {
-      tickets.push(await pods.add(pod, { submitter: "billing" }));
-    }
-    first.work.acknowledge("echo", await pods.work());
-    await pods.work();
-    expect(pods.feed(first, named).map(({ item }) => item.ticket)).toEqual([tickets[1]]);
-    await pods.kill(first);
-    await pods.cluster.time.elapse(1_000);
-    // Real incarnations are times, like the id of a queue.
-    pods.cluster.nextIncarnation = Math.round(pods.cluster.nowEpochMs());
-    const feed = pods.feed(await pods.startPod(first.nodeId), named);
-    await pods.work();
-    await pods.work();
-    await pods.cluster.time.elapse(2_000);
-    expect(feed.map(({ item }) => item.ticket)).toEqual(tickets.slice(1, 3));
-  });
-
-  test("is retained for streams within `retention`", async () => {
-    const pods = await ReplicatedPods.start(3, { retention: { maxItems: 2 } });
-    const adder = pods.role("forwarder");
-    for (let count = 0; count < 4; count++)
-      await pods.value(adder.work.cancel(await pods.add(adder)));
-    await pods.add(adder);
-    expect(pods.feed(adder, { afterId: "0" })).toHaveLength(2);
+    for (const ticket of [timedOut, awaited]) adder.work.unwatch(ticket, waiter);
+    for (let count = 0; count < 2; count++) await pods.work();
+    expect(feed.map(({ item }) => item.ticket)).toEqual([awaited]);
   });
 });
 

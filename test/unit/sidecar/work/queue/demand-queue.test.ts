@@ -120,14 +120,14 @@ describe("dead letters and outcomes", () => {
   test("outcomes are limited by count", () => {
     const rig = new DemandRig({ retention: { maxItems: 3 } });
     endAll(rig, 5, "complete");
-    expect(rig.queue.outcomes(0, 10).map((entry) => entry.number)).toEqual([3, 4, 5]);
+    expect([1, 2, 3, 4, 5].filter((it) => rig.queue.item(it))).toEqual([3, 4, 5]);
     expect(rig.queue.snapshot(rig.nowMs).totals.outcomesDropped).toBe(2);
   });
 
   test("outcomes are limited by bytes", () => {
     const rig = new DemandRig({ retention: { maxBytes: 2_000 } });
     endAll(rig, 5, "complete");
-    expect(rig.queue.outcomes(0, 10)).toHaveLength(3);
+    expect(rig.queue.snapshot(rig.nowMs).counts.done).toBe(3);
   });
 
   test("outcomes are dropped at their maximum age", () => {
@@ -153,20 +153,6 @@ describe("dead letters and outcomes", () => {
     expect(rig.queue.item(sequence)).toBeUndefined();
   });
 
-  test("a late reader gets the missed outcomes and dead letters in order", () => {
-    const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 9);
-    for (const verb of ["complete", "reject", "complete"] as const) {
-      rig.add();
-      worker[verb]();
-    }
-    expect(rig.queue.outcomes(1, 10).map(({ number, item }) => [number, item.state])).toEqual([
-      [2, "dead"],
-      [3, "done"],
-    ]);
-    expect(rig.queue.lastOutcome()).toBe(3);
-  });
-
   test("redrive keeps the id, resets the counters and starts run 2 with its own outcome", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 1 } });
     const worker = rig.provider("worker-0", 1);
@@ -178,7 +164,7 @@ describe("dead letters and outcomes", () => {
     worker.credit(1);
     worker.complete();
     expect(rig.item(sequence).outcome).toMatchObject({ run: 2, kind: "result" });
-    expect(rig.queue.outcomes(0, 10).map((entry) => entry.number)).toEqual([2]);
+    expect(rig.queue.lastOutcome()).toBe(2);
   });
 
   test("only a dead item can be redriven", () => {

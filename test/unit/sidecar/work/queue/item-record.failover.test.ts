@@ -59,7 +59,6 @@ const addOptions: { [Name in keyof AllOptions]: fc.Arbitrary<AllOptions[Name]> }
   kind: fc.constantFrom("a", "b"),
   maxAttempts: fc.integer({ min: 1, max: 3 }),
   traceparent: key,
-  submitter: key,
   origin: fc.record({
     producerId: key,
     number: fc.integer({ min: 1, max: 9 }),
@@ -187,7 +186,7 @@ function run({ adds, steps }: History) {
 }
 
 const keys = { kind: "k", maxAttempts: 9, idempotencyKey: "i", fairnessKey: "f", uniqueKey: "u" };
-const options = { ...keys, deadlineMs: 900_000, priority: 7, traceparent: "t", submitter: "s" };
+const options = { ...keys, deadlineMs: 900_000, priority: 7, traceparent: "t" };
 
 /** The property always runs this history, so that no seed misses a field. */
 const example: History = {

@@ -44,7 +44,7 @@ describe("the next primary", () => {
       say({ case: "fail", value: { lease: failed, error, delayMs: 30_000 } });
       say({ case: "complete", value: { lease: done, result: Uint8Array.of(9) } });
       const view = () => ({
-        outcomes: rig.queue.outcomes(0, 10),
+        outcomes: leases.map((it) => rig.queue.record(Number(it.sequence), 0)?.outcomeNumber),
         items: rig.queue.list({}, { limit: 10, after: 0 }, 0).items,
         leases: leases.slice(3).map(({ sequence }) => {
           const { delivery, lease } = rig.queue.record(Number(sequence), rig.nowMs) ?? {};

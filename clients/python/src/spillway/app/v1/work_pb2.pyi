@@ -42,34 +42,30 @@ class ProduceRequest(_message.Message):
     def __init__(self, commands: _Optional[_Iterable[_Union[ProduceCommand, _Mapping]]] = ...) -> None: ...
 
 class ProduceCommand(_message.Message):
-    __slots__ = ("open", "add", "watch", "cancel", "acknowledge", "call", "unwatch")
+    __slots__ = ("open", "add", "watch", "cancel", "call", "unwatch")
     OPEN_FIELD_NUMBER: _ClassVar[int]
     ADD_FIELD_NUMBER: _ClassVar[int]
     WATCH_FIELD_NUMBER: _ClassVar[int]
     CANCEL_FIELD_NUMBER: _ClassVar[int]
-    ACKNOWLEDGE_FIELD_NUMBER: _ClassVar[int]
     CALL_FIELD_NUMBER: _ClassVar[int]
     UNWATCH_FIELD_NUMBER: _ClassVar[int]
     open: OpenProducer
     add: Add
     watch: Watch
     cancel: str
-    acknowledge: str
     call: Call
     unwatch: Watch
-    def __init__(self, open: _Optional[_Union[OpenProducer, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., cancel: _Optional[str] = ..., acknowledge: _Optional[str] = ..., call: _Optional[_Union[Call, _Mapping]] = ..., unwatch: _Optional[_Union[Watch, _Mapping]] = ...) -> None: ...
+    def __init__(self, open: _Optional[_Union[OpenProducer, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., cancel: _Optional[str] = ..., call: _Optional[_Union[Call, _Mapping]] = ..., unwatch: _Optional[_Union[Watch, _Mapping]] = ...) -> None: ...
 
 class OpenProducer(_message.Message):
-    __slots__ = ("demand", "contract", "producer_id", "name")
+    __slots__ = ("demand", "contract", "producer_id")
     DEMAND_FIELD_NUMBER: _ClassVar[int]
     CONTRACT_FIELD_NUMBER: _ClassVar[int]
     PRODUCER_ID_FIELD_NUMBER: _ClassVar[int]
-    NAME_FIELD_NUMBER: _ClassVar[int]
     demand: str
     contract: Contract
     producer_id: str
-    name: str
-    def __init__(self, demand: _Optional[str] = ..., contract: _Optional[_Union[Contract, _Mapping]] = ..., producer_id: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
+    def __init__(self, demand: _Optional[str] = ..., contract: _Optional[_Union[Contract, _Mapping]] = ..., producer_id: _Optional[str] = ...) -> None: ...
 
 class Add(_message.Message):
     __slots__ = ("number", "request", "repeat", "confirmed_through", "idempotency_key", "ordering_key", "priority", "delay_ms", "deadline_ms", "traceparent", "fairness_key", "unique_key", "run_at_epoch_ms", "without_outcome", "kind", "max_attempts", "keep_existing")

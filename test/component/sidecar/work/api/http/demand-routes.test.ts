@@ -1,97 +1,18 @@
 import { describe, expect, test, vi } from "vitest";
 import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
-import { eventually } from "../../../../../support/eventually.ts";
-import { openStream, socketCall } from "../../../../../support/socket-client.ts";
-import { temporaryFolder } from "../../../../../support/temporary-folder.ts";
 
-async function listening(): Promise<ApiFixture & { socketPath: string }> {
-  const socketPath = `${temporaryFolder()}/app.sock`;
-  const fixture = await apiFixture();
-  await fixture.server.listen(socketPath);
-  return { ...fixture, socketPath };
-}
-
-/** Adds an item of a submitter and completes it. */
-async function finish(
-  { node }: ApiFixture,
-  submitter: string,
-  result = new Uint8Array([0x10, 5]),
-): Promise<void> {
-  await node.add("pictures", new Uint8Array(), { submitter });
+/** Adds an item and completes it. */
+async function finish({ node }: ApiFixture, result = new Uint8Array([0x10, 5])): Promise<void> {
+  await node.add("pictures", new Uint8Array(), {});
   const pulled = await node.pull("resizer", { max: 1, waitMs: 0 });
   const lease = pulled.ok ? (pulled.value[0]?.lease ?? "") : "";
   await node.settle(lease, { kind: "complete", result });
 }
 
-const path = "/v1/demands/pictures/outcomes";
-
-describe("the outcome stream", () => {
-  test("sends each outcome to every reader, with an id to resume from", async () => {
-    const fixture = await listening();
-    const streams = [
-      await openStream(fixture.socketPath, path),
-      await openStream(fixture.socketPath, path),
-    ];
-    await finish(fixture, "a");
-    for (const { events } of streams) {
-      await eventually(() => events.length === 1);
-      expect(events[0]).toMatchObject({ event: "outcome", id: "1" });
-      expect(JSON.parse(events[0]?.data ?? "")).toMatchObject({
-        ticket: "t1",
-        state: "done",
-        outcome: { run: 1, result: { width: 5 } },
-      });
-    }
-  });
-
-  test("resumes after Last-Event-ID in order, without a gap before live outcomes", async () => {
-    const fixture = await listening();
-    for (let n = 0; n < 3; n++) await finish(fixture, "a");
-    const stream = await openStream(fixture.socketPath, path, { "last-event-id": "1" });
-    await finish(fixture, "a");
-    await eventually(() => stream.events.length === 3);
-    expect(stream.events.map(({ id }) => id)).toEqual(["2", "3", "4"]);
-  });
-
-  test("is filtered by submitter if one is given", async () => {
-    const fixture = await listening();
-    const stream = await openStream(fixture.socketPath, `${path}?submitter=b`);
-    await finish(fixture, "a");
-    await finish(fixture, "b");
-    await eventually(() => stream.events.length === 1);
-    expect(JSON.parse(stream.events[0]?.data ?? "")).toMatchObject({ ticket: "t2" });
-  });
-
-  test("closes when the demand is dropped, so that readers reconnect", async () => {
-    const fixture = await listening();
-    await openStream(fixture.socketPath, path);
-    fixture.node.endOutcomes();
-    await eventually(() => fixture.node.subscriptions === 0);
-  });
-
-  test("unsubscribes when the reader disconnects", async () => {
-    const fixture = await listening();
-    const stream = await openStream(fixture.socketPath, path);
-    expect(fixture.node.subscriptions).toBe(1);
-    stream.close();
-    await eventually(() => fixture.node.subscriptions === 0);
-  });
-
-  test.each([
-    ["/v1/demands/other/outcomes", {}, 404, "UNKNOWN_DEMAND"],
-    [`${path}?submitter=`, {}, 400, "INVALID_ARGUMENT"],
-    [`${path}?submitter=${"x".repeat(257)}`, {}, 400, "INVALID_ARGUMENT"],
-    [path, { "last-event-id": "x".repeat(65) }, 400, "INVALID_ARGUMENT"],
-  ])("refuses %.50s with a problem response", async (url, headers, status, code) => {
-    const { socketPath, node } = await listening();
-    const answer = await socketCall(socketPath, { path: url, headers });
-    expect(JSON.parse(answer.text)).toMatchObject({ status, code });
-    expect(node.subscriptions).toBe(0);
-  });
-
+describe("a lookup", () => {
   test("sends a result as base64 if its contract is gone", async () => {
     const fixture = await apiFixture();
-    await finish(fixture, "a");
+    await finish(fixture);
     fixture.node.contractOf = () => undefined;
     expect((await fixture.app.inject("/v1/items/t1")).json().outcome).toEqual({
       run: 1,
@@ -161,7 +82,7 @@ describe("items of a demand", () => {
 
   test("of one state are listed with their outcomes", async () => {
     const fixture = await apiFixture();
-    await finish(fixture, "a");
+    await finish(fixture);
     await fixture.node.add("pictures", new Uint8Array(), {});
     expect(await listed(fixture, "?state=done")).toMatchObject({
       items: [{ ticket: "t1", state: "done", outcome: { run: 1, result: { width: 5 } } }],
@@ -172,7 +93,7 @@ describe("items of a demand", () => {
 
   test("get a shorter page if small results expand to long JSON", async () => {
     const fixture = await apiFixture();
-    for (let n = 0; n < 3; n++) await finish(fixture, "a");
+    for (let n = 0; n < 3; n++) await finish(fixture);
     const contract = fixture.node.contractOf("demand", "pictures");
     if (contract === undefined) throw new Error("the Demand has no contract");
     const value = Buffer.from(`"${"x".repeat(9 * 1024 * 1024)}"`);

@@ -73,7 +73,6 @@ describe("POST items", () => {
         "spillway-delay": "250ms",
         "spillway-deadline": "1h30m",
         "spillway-ordering-key": "o",
-        "spillway-submitter": "s",
         traceparent,
       },
     });
@@ -83,7 +82,6 @@ describe("POST items", () => {
       delayMs: 250,
       deadlineMs: 5_400_000,
       orderingKey: "o",
-      submitter: "s",
       traceparent,
       withoutOutcome: true,
     });
@@ -96,9 +94,9 @@ describe("POST items", () => {
     ["😀".repeat(256), "utf8"],
   ] as const)("treats the key %.6s in %s as the same key as in a batch", async (key, encoding) => {
     const fixture = await apiFixture();
-    const options = { idempotencyKey: key, orderingKey: key, submitter: key };
+    const options = { idempotencyKey: key, orderingKey: key, fairnessKey: key };
     const header = Buffer.from(key, encoding).toString("latin1");
-    const names = ["idempotency-key", "spillway-ordering-key", "spillway-submitter"];
+    const names = ["idempotency-key", "spillway-ordering-key", "spillway-fairness-key"];
     await add(fixture, {
       body: {},
       headers: Object.fromEntries(names.map((name) => [name, header])),

@@ -32,7 +32,6 @@ async function rig() {
   const handler = produceHandler(stream, {
     work: createWorkService(second.node),
     timers: cluster.time,
-    names: new Map(),
   });
   const send = (kind: MessageInitShape<typeof ProduceCommandSchema>["kind"]) =>
     handler.onCommands([create(ProduceCommandSchema, { kind })]);
@@ -90,7 +89,7 @@ test("a watch ends with `unwatch` or with its stream, unless another waiter is l
       if (kind.case === "outcome") outcomes.push(kind.value.ticket);
     };
     const stream = { isFull: false, send: onEvent, end: vi.fn() };
-    const handler = produceHandler(stream, { work: pod.work, timers, names: new Map() });
+    const handler = produceHandler(stream, { work: pod.work, timers });
     const send = (kind: MessageInitShape<typeof ProduceCommandSchema>["kind"]) =>
       handler.onCommands([create(ProduceCommandSchema, { kind })]);
     send({ case: "open", value: { demand: "echo" } });
