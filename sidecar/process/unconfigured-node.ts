@@ -1,11 +1,11 @@
 import type { NodeService } from "../node/ports.ts";
-import { notConfigured, type Result } from "../refusals/refusal.ts";
+import { notConfigured } from "../refusals/refusal.ts";
 import type { Health } from "../../runtime/index.ts";
 
 /** A node without a configuration, which refuses every call. */
 export function unconfiguredNode(health: Health): NodeService {
-  const refuse = (): Result<never> => ({ ok: false, refusal: notConfigured });
-  const refuseLater = (): Promise<Result<never>> => Promise.resolve(refuse());
+  const refuse = () => ({ ok: false, refusal: notConfigured }) as const;
+  const refuseLater = () => Promise.resolve(refuse());
   return {
     configured: false,
     work: {
@@ -14,20 +14,11 @@ export function unconfiguredNode(health: Health): NodeService {
       demand: refuse,
       describe: (own) => Promise.resolve(own),
       add: refuseLater,
-      item: refuseLater,
+      call: refuseLater,
       watch: () => false,
       unwatch: () => undefined,
       clocks: () => ({ nowMs: 0, nowEpochMs: 0 }),
       addsMayWait: () => false,
-      items: refuseLater,
-      explain: refuseLater,
-      waitForItem: refuseLater,
-      cancel: refuseLater,
-      redrive: refuseLater,
-      bulk: refuseLater,
-      setPaused: refuseLater,
-      batch: refuseLater,
-      liftHolds: refuseLater,
       subscribeOutcomes: refuse,
       countReader: () => undefined,
       capabilities: () => [],

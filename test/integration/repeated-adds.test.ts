@@ -72,13 +72,14 @@ test("after restarts from disk, a repeated add gets the ticket of an item that w
   const start = await starter();
   let node = await start("a");
   const tickets = await addAll(node, 5, false);
-  for (const ticket of tickets.slice(0, 4)) await node.service.work.cancel(ticket);
+  for (const ticket of tickets.slice(0, 4))
+    await node.service.work.call({ case: "cancel", value: ticket });
   for (let restarts = 0; restarts < 2; restarts++) {
     await node.close("it restarts");
     node = await start("a");
     expect(await addAll(node, 5, true)).toEqual(tickets);
     expect(readyAt(node)).toBe(1);
   }
-  const dropped = await node.service.work.item(tickets[0] ?? "");
+  const dropped = await node.service.work.call({ case: "lookup", value: tickets[0] ?? "" });
   expect(dropped).toMatchObject({ refusal: { code: "OUTCOME_DROPPED" } });
 });

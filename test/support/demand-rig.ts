@@ -170,6 +170,11 @@ export class DemandRig {
     return replyIn(this.handle({ ...input, call: this.#call }), this.#call);
   }
 
+  liftHolds(fairnessKey?: string): DemandReply | undefined {
+    const value = { $typeName: "spillway.queues.v1.LiftHoldsCall", fairnessKey } as const;
+    return this.call({ type: "admin", request: { case: "liftHolds", value } });
+  }
+
   /** Handles one slice of a bulk call, which must not be refused. */
   bulk(action: Bulk["action"], filter: ItemFilter = {}, rest: Partial<Bulk> = {}): BulkSlice {
     const reply = this.call({ type: "bulk", bulk: { action, filter, ...rest } });

@@ -32,6 +32,8 @@ import type {
 import { type ResolvedContract, resolveContract } from "../../sidecar/contract/contract.ts";
 import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import { MemorySessions } from "./memory-sessions.ts";
+import type { Call, CallResult } from "../../sidecar/work/service/calls.ts";
+import { readQuery, sliceMessage } from "../../sidecar/work/wire/call-messages.ts";
 
 /** Mutable half of an item. */
 interface Item {
@@ -278,18 +280,51 @@ export class MemoryNode implements NodeService, WorkService {
     return { ok: true, value: { counts, skipped: 0, isFull: false } };
   }
 
-  setPaused: WorkService["setPaused"] = async (_demand, isPaused) => {
-    const hasChanged = this.isPaused !== isPaused;
-    this.isPaused = isPaused;
-    return { ok: true, value: { hasChanged } };
-  };
+  call: WorkService["call"] = (call) => this.#respond(call) as never;
 
-  batch: WorkService["batch"] = async (_demand, { id }) => ({
-    ok: true,
-    value: this.batches.get(id) ?? create(BatchSchema),
-  });
+  /** It uses the methods above, which tests replace. */
+  async #respond(call: Call): Promise<CallResult> {
+    const { demand = "", waitMs = 0, signal } = call;
+    const named = <const Case, T>(name: Case, result: Result<T>) =>
+      result.ok ? { ...result, case: name } : result;
+    switch (call.case) {
+      case "lookup":
+        if (waitMs === 0) return named("item", await this.item(call.value));
+        return named("item", await this.waitForItem(call.value, waitMs, signal));
+      case "explain":
+        return named("explained", await this.explain(call.value));
+      case "cancel":
+        return named("item", await this.cancel(call.value));
+      case "redrive":
+      case "restart":
+        return named("item", await this.redrive(call.value, call.case === "restart"));
+      case "list": {
+        const query = readQuery(call.value);
+        return query.ok ? named("page", await this.items(demand, query.value)) : query;
+      }
+      case "bulk": {
+        // The tickets of this fake would not pass `readBulk`.
+        const { tickets = [], ...fields } = call.value.filter ?? {};
+        const filter = { ...fields, ...(tickets.length > 0 && { tickets }) };
+        const slice = await this.bulk(demand, { ...call.value, filter } as Bulk);
+        return slice.ok ? { ok: true, case: "slice", value: sliceMessage(slice.value) } : slice;
+      }
+      case "setPaused": {
+        const value = this.isPaused !== call.value;
+        this.isPaused = call.value;
+        return { ok: true, case: "hasChanged", value };
+      }
+      case "batch": {
+        const value = this.batches.get(call.value.id) ?? create(BatchSchema);
+        return { ok: true, case: "batch", value };
+      }
+      case "liftHolds":
+        return { ok: true, case: "holdsLifted", value: 0 };
+      default:
+        throw new Error(`this fake has no call ${call.case}`);
+    }
+  }
 
-  liftHolds: WorkService["liftHolds"] = async () => ({ ok: true, value: { lifted: 0 } });
   countReader: WorkService["countReader"] = () => undefined;
 
   subscribeOutcomes(

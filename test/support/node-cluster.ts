@@ -19,6 +19,7 @@ import { descriptorSetOf } from "./descriptor-set.ts";
 import { settingsOf } from "./engine-options.ts";
 import { FakeTime } from "./fake-time.ts";
 import { SeededRandom } from "./seeded-random.ts";
+import { type TestWork, testWork } from "./work-calls.ts";
 
 /** What an `Ask` and an `Answer` have beside their body, by version of the contract. */
 const echoFields = {
@@ -55,6 +56,7 @@ export interface ClusterNodeSpec {
   readonly demands?: readonly (ClusterContract & {
     readonly maxProviders?: number;
     readonly paused?: boolean;
+    readonly isStandby?: boolean;
     /** How many outcomes are retained. */
     readonly retainedItems?: number;
     readonly durability?: "replicated" | "disk" | "memory";
@@ -87,6 +89,8 @@ export interface ClusterNodeSpec {
 export interface ClusterNode {
   readonly nodeId: string;
   readonly node: Node;
+  /** The API that its program sees. */
+  readonly work: TestWork;
   readonly memory: FakeMemoryAlarm;
   readonly incarnation: number;
   /** What it announces of its demands. */
@@ -122,7 +126,7 @@ function resourcesOf({ demands = [], capabilities = [] }: ClusterNodeSpec): Work
         ...it.more,
       };
       const settings = settingsOf(demandSettings, written);
-      return { name, contract: contractOf(it), settings };
+      return { name, isStandby: it.isStandby, contract: contractOf(it), settings };
     }),
     capabilities: capabilities.map((it) => {
       const { name, concurrency, maxDemands } = it;
@@ -224,7 +228,8 @@ export class NodeCluster {
     };
     this.#names.add(nodeId);
     const { incarnation } = self;
-    return { nodeId, node, incarnation, memory, announced: () => announced, configure, kill };
+    const work = testWork(node);
+    return { nodeId, node, work, incarnation, memory, announced: () => announced, configure, kill };
   }
 
   readonly #names = new Set<string>();
@@ -241,7 +246,7 @@ export class NodeCluster {
     item: AddOptions & { readonly request?: Uint8Array } = {},
   ): Promise<string> {
     const { request = new Uint8Array(), ...options } = item;
-    const added = await producer.node.demands.add(demand, request, options);
+    const added = await producer.work.add(demand, request, options);
     if (!added.ok) throw new Error(`${added.refusal.code}: ${added.refusal.detail}`);
     return added.value.ticket;
   }

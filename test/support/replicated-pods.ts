@@ -2,7 +2,6 @@
 import type { Logger } from "../../runtime/index.ts";
 import { silentLogger } from "../../runtime/index.ts";
 import type { Result } from "../../sidecar/refusals/refusal.ts";
-import { createWorkService } from "../../sidecar/work/node.ts";
 import type {
   AddOptions,
   OutcomeEvent,
@@ -10,8 +9,7 @@ import type {
 } from "../../sidecar/work/service/work-service.ts";
 import { type ClusterNode, type ClusterNodeSpec, NodeCluster } from "./node-cluster.ts";
 
-/** A node with the API that its program sees. */
-export type Pod = ClusterNode & { readonly work: ReturnType<typeof createWorkService> };
+export type Pod = ClusterNode;
 
 export const echoResult = Uint8Array.of(0x10, 0x05);
 
@@ -51,8 +49,7 @@ export class ReplicatedPods {
       if (!message.startsWith("disconnected")) this.warnings.push(message);
     };
     const logger: Logger = { ...silentLogger, warn, error: warn };
-    const started = await this.cluster.start(name, { ...this.spec, logger, ...more });
-    const pod = { ...started, work: createWorkService(started.node) };
+    const pod = await this.cluster.start(name, { ...this.spec, logger, ...more });
     this.#pods.set(name, pod);
     return pod;
   }

@@ -118,7 +118,7 @@ export async function streamRig(options: StreamRigOptions = {}) {
     counts: () => web.node.service.work.demands()[0]?.counts,
     /** An item as the queue has it. */
     async item(ticket: string) {
-      const found = await web.node.service.work.item(ticket);
+      const found = await web.node.service.work.call({ case: "lookup", value: ticket });
       if (!found.ok) throw new Error(found.refusal.detail);
       return found.value;
     },

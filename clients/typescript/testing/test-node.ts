@@ -12,6 +12,7 @@ import type * as Shm from "../../../sidecar/sessions/shm/index.ts";
 import { noBatchesIn } from "../../../sidecar/work/host/demands.ts";
 import { createLoneNode } from "../../../sidecar/work/lone-node.ts";
 import { createWorkService, type Node } from "../../../sidecar/work/node.ts";
+import { listCall } from "../../../sidecar/work/wire/call-messages.ts";
 import { cursorAfter } from "../../../sidecar/work/service/item-pages.ts";
 import type { EmbeddedSpecs } from "../embedded-backend/embedded-node.ts";
 import { incompatibleWarning, nodeResourcesOf } from "../embedded-backend/open-node.ts";
@@ -94,9 +95,11 @@ export class TestNode {
       onIncompatible: (it) => warn(incompatibleWarning(it)),
     });
     const work = createWorkService(this.#node);
-    const batch: typeof work.batch = async (demand, call) =>
-      this.#perPod.has(demand) ? noBatchesIn(demand) : work.batch(demand, call);
-    this.context = { work: { ...work, batch }, timers };
+    const call: typeof work.call = async (it) => {
+      const { demand = "" } = it;
+      return it.case === "batch" && this.#perPod.has(demand) ? noBatchesIn(demand) : work.call(it);
+    };
+    this.context = { work: { ...work, call }, timers };
   }
 
   nowEpochMs(): number {
@@ -135,7 +138,7 @@ export class TestNode {
     const tickets: string[] = [];
     for (;;) {
       const query = { filter: { batch }, limit: 1_000, cursor: this.#batchCursors.get(batch) };
-      const page = await this.context.work.items(demand, query);
+      const page = await this.context.work.call(listCall(demand, query));
       const last = page.ok ? page.value.items.at(-1) : undefined;
       if (!page.ok || last === undefined) return tickets;
       tickets.push(...page.value.items.map(({ ticket }) => ticket));

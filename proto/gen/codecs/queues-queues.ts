@@ -9,43 +9,31 @@ export const itemCodec = new Codec(writeItem, readItem);
 
 export function writeToQueue(to: WireWriter, it: Init<pb.ToQueue>): number {
   const end = to.size;
-  if (it.kind?.case === "batch") to.uint32(114, writeCheckedBatchCall(to, it.kind.value));
-  if (it.kind?.case === "setPaused") to.bool(104, it.kind.value);
+  if (it.contractTag !== undefined && it.contractTag !== 0) to.uint32(168, it.contractTag);
+  if (it.waitMs !== undefined && it.waitMs !== 0) to.uint32(160, it.waitMs);
+  if (it.kind?.case === "describe") to.bool(152, it.kind.value);
+  if (it.kind?.case === "restart") to.string(146, it.kind.value);
+  if (it.kind?.case === "redrive") to.string(138, it.kind.value);
+  if (it.kind?.case === "explain") to.string(130, it.kind.value);
+  if (it.kind?.case === "app") to.uint32(122, app_work.writeCall(to, it.kind.value));
   if (it.kind?.case === "liftHolds") to.uint32(98, writeLiftHoldsCall(to, it.kind.value));
-  if (it.kind?.case === "describe") to.uint32(90, writeDescribe(to, it.kind.value));
-  if (it.kind?.case === "bulk") to.uint32(74, app_work.writeBulk(to, it.kind.value));
-  if (it.kind?.case === "list") to.uint32(66, app_work.writeListItems(to, it.kind.value));
-  if (it.kind?.case === "item") to.uint32(18, writeItemCall(to, it.kind.value));
   if (it.call !== undefined && it.call !== 0n) to.uint64(8, it.call);
   return to.size - end;
 }
 
 export function readToQueue(from: WireReader, end: number): pb.ToQueue {
-  from.count(2);
-  const it: pb.ToQueue = { $typeName: "spillway.queues.v1.ToQueue", call: 0n, kind: noCase };
+  from.count(4);
+  const it: pb.ToQueue = { $typeName: "spillway.queues.v1.ToQueue", call: 0n, kind: noCase, waitMs: 0, contractTag: 0 };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.call = from.uint64(); break;
-    case 18: it.kind = { case: "item", value: readItemCall(from, from.end()) }; break;
-    case 66: it.kind = { case: "list", value: app_work.readListItems(from, from.end()) }; break;
-    case 74: it.kind = { case: "bulk", value: app_work.readBulk(from, from.end()) }; break;
-    case 90: it.kind = { case: "describe", value: readDescribe(from, from.end()) }; break;
+    case 122: it.kind = { case: "app", value: app_work.readCall(from, from.end()) }; break;
+    case 130: it.kind = { case: "explain", value: from.string() }; break;
+    case 138: it.kind = { case: "redrive", value: from.string() }; break;
+    case 146: it.kind = { case: "restart", value: from.string() }; break;
+    case 152: it.kind = { case: "describe", value: from.bool() }; break;
     case 98: it.kind = { case: "liftHolds", value: readLiftHoldsCall(from, from.end()) }; break;
-    case 104: it.kind = { case: "setPaused", value: from.bool() }; break;
-    case 114: it.kind = { case: "batch", value: readCheckedBatchCall(from, from.end()) }; break;
-    default: from.skip(tag);
-  }
-  return it;
-}
-
-export function writeDescribe(to: WireWriter, _: Init<pb.Describe>): number {
-  const end = to.size;
-  return to.size - end;
-}
-
-export function readDescribe(from: WireReader, end: number): pb.Describe {
-  from.count(0);
-  const it: pb.Describe = { $typeName: "spillway.queues.v1.Describe" };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 160: it.waitMs = from.uint32(); break;
+    case 168: it.contractTag = from.uint32(); break;
     default: from.skip(tag);
   }
   return it;
@@ -126,44 +114,6 @@ export function readLiftHoldsCall(from: WireReader, end: number): pb.LiftHoldsCa
   const it: pb.LiftHoldsCall = { $typeName: "spillway.queues.v1.LiftHoldsCall", fairnessKey: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.fairnessKey = from.string(); break;
-    default: from.skip(tag);
-  }
-  return it;
-}
-
-export function writeCheckedBatchCall(to: WireWriter, it: Init<pb.CheckedBatchCall>): number {
-  const end = to.size;
-  if (it.contractTag !== undefined && it.contractTag !== 0) to.uint32(16, it.contractTag);
-  if (it.call !== undefined) to.uint32(10, app_work.writeBatchCall(to, it.call));
-  return to.size - end;
-}
-
-export function readCheckedBatchCall(from: WireReader, end: number): pb.CheckedBatchCall {
-  from.count(2);
-  const it: pb.CheckedBatchCall = { $typeName: "spillway.queues.v1.CheckedBatchCall", call: undefined, contractTag: 0 };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.call = app_work.readBatchCall(from, from.end()); break;
-    case 16: it.contractTag = from.uint32(); break;
-    default: from.skip(tag);
-  }
-  return it;
-}
-
-export function writeItemCall(to: WireWriter, it: Init<pb.ItemCall>): number {
-  const end = to.size;
-  if (it.waitMs !== undefined && it.waitMs !== 0) to.uint32(24, it.waitMs);
-  if (it.operation !== undefined && it.operation !== 0) to.uint32(16, it.operation);
-  if (it.ticket !== undefined && it.ticket !== "") to.string(10, it.ticket);
-  return to.size - end;
-}
-
-export function readItemCall(from: WireReader, end: number): pb.ItemCall {
-  from.count(3);
-  const it: pb.ItemCall = { $typeName: "spillway.queues.v1.ItemCall", ticket: "", operation: 0, waitMs: 0 };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.ticket = from.string(); break;
-    case 16: it.operation = from.uint32() as never; break;
-    case 24: it.waitMs = from.uint32(); break;
     default: from.skip(tag);
   }
   return it;

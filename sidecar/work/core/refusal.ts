@@ -86,3 +86,7 @@ export type WorkErrorCode = "INVALID_OPTION" | "BROKEN_INVARIANT";
 
 /** A bug in the caller (an option out of range) or in an engine (a broken invariant). */
 export class WorkError extends CodedError<WorkErrorCode> {}
+
+export function foreignTicket(demand: string): WorkRefusal {
+  return { code: "UNKNOWN_TICKET", detail: `The Demand ${demand} has no item with this ticket.` };
+}

@@ -15,7 +15,7 @@ import type { ChannelHandler, ChannelId } from "../../peers/channels.ts";
 import { type NodeContract, validatePayload } from "./contracts.ts";
 import { EarlierTotals } from "./earlier-totals.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
-import type { DemandReply, WorkPeer } from "../queue/demand-events.ts";
+import type { AdminCall, DemandReply, PlainResponse, WorkPeer } from "../queue/demand-events.ts";
 import { type DemandOptions, isOneQueue } from "../items/demand-options.ts";
 import { DemandQueue } from "../queue/demand-queue.ts";
 import type { ItemInfo, SystemCode } from "../core/item.ts";
@@ -201,25 +201,13 @@ export class DemandHost implements ChannelHandler {
     return this.#change(sequence, (call) => ({ type: "redrive", call, sequence, restart }));
   }
 
-  /** See `ProducerService.liftHolds`. */
-  async liftHolds(fairnessKey: string | undefined): Promise<Result<number>> {
-    if (!this.isPrimary) return { ok: true, value: 0 };
+  administer(request: AdminCall): Promise<Result<PlainResponse>> {
     return this.#call(
-      (call) => ({ type: "liftHolds", call, fairnessKey }),
-      (reply) => (reply.kind === "holdsLifted" ? reply.count : undefined),
+      (call) => ({ type: "admin", call, request }),
+      (reply) => (reply.kind === "response" ? reply.response : undefined),
     );
   }
 
-  /** @returns whether anything has changed. */
-  async setPaused(isPaused: boolean): Promise<Result<boolean>> {
-    if (!this.isPrimary) return { ok: true, value: false };
-    return this.#call(
-      (call) => ({ type: "setPaused", call, isPaused }),
-      (reply) => (reply.kind === "pauseSet" ? reply.hasChanged : undefined),
-    );
-  }
-
-  /** See `Demands.batch`. */
   batch(batch: BatchCall, contractTag = contractTagOf(this.contract.work)): Promise<Result<Batch>> {
     return this.store.batch(batch, contractTag, this.#closedRefusal);
   }

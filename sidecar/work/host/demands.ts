@@ -1,26 +1,15 @@
-import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import { apiLimits } from "../../http/limits.ts";
+import type { ListItems } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import { isNodeId } from "../../../runtime/pure/node-id.ts";
 import { removedRetentionMs } from "../../terms/term-authority.ts";
 import { type Result, refusal, unknownResource } from "../../refusals/refusal.ts";
 import type {
-  AddOptions,
-  Bulk,
-  BulkResult,
   ClockReadings,
   ExplanationView,
   ItemsPage,
-  ItemsQuery,
-  ItemState,
   ItemInfo,
-  LiftedHolds,
-  OutcomeEvent,
-  PauseResult,
-  ProducerService,
-  Unsubscribe,
 } from "../service/work-service.ts";
-import { invalidCursor, invalidTicket, refused } from "../core/refusal.ts";
+import { foreignTicket, invalidCursor, invalidTicket, refused } from "../core/refusal.ts";
 import { droppedOutcome, parseTicket, type TicketParts } from "../core/ticket.ts";
 import { truncatePage } from "../service/item-pages.ts";
 import type { MemorySample } from "../../../runtime/process/memory-alarm.ts";
@@ -30,6 +19,8 @@ import type { HostComponents } from "./host-components.ts";
 import { MemoryLedger } from "./memory-ledger.ts";
 import type { OutcomeWaiters } from "./outcome-streams.ts";
 import type { PreparedDemand } from "./work-options.ts";
+import { type Call, type Caller, type CallResult, hasTicket } from "../service/calls.ts";
+import { readBulk, readQuery, sliceMessage } from "../wire/call-messages.ts";
 
 /**
  * The shares of the memory limit that are guaranteed to open and to ended items, over all queues.
@@ -115,25 +106,67 @@ export class Demands {
     return { nowMs: clock.nowMs(), nowEpochMs: wallClock.nowEpochMs() };
   }
 
-  demands(): readonly DemandReport[] {
-    return [...this.#hosts.values()].map((host) => host.report());
+  demands(caller: Caller = "program"): readonly DemandReport[] {
+    return [...this.#hosts.values()].filter((it) => isKnownTo(caller, it)).map((it) => it.report());
   }
 
-  demand(name: string): Result<DemandReport> {
-    const host = this.#hosts.get(name);
-    return host === undefined ? this.#unknown(name) : { ok: true, value: host.report() };
-  }
-
-  add(
-    demand: string,
-    request: Uint8Array,
-    options: AddOptions,
-    signal?: AbortSignal,
-  ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
+  hostFor(demand: string, caller: Caller): Result<DemandHost> {
     const host = this.#hosts.get(demand);
-    return host === undefined
-      ? Promise.resolve(this.#unknown(demand))
-      : host.add(request, options, signal);
+    return host && isKnownTo(caller, host) ? { ok: true, value: host } : this.#unknown(demand);
+  }
+
+  demand(name: string, caller: Caller = "program"): Result<DemandReport> {
+    const host = this.hostFor(name, caller);
+    return host.ok ? { ok: true, value: host.value.report() } : host;
+  }
+
+  /** Finds the host of a call, if the caller may use it. Every call of every API passes here. */
+  guard(call: Call, caller: Caller): Result<DemandHost> {
+    if (!hasTicket(call)) return this.hostFor(call.demand ?? "", caller);
+    const demand = parseUntrustedTicket(call.value)?.demand;
+    if (demand === undefined) return refused(invalidTicket);
+    const expected = call.demand ?? demand;
+    if (demand !== expected) return refused(foreignTicket(expected));
+    return this.#isClosed ? shuttingDown : this.hostFor(demand, caller);
+  }
+
+  /** Whether this pod has the last word on a call. Otherwise a primary or a ticket's issuer has. */
+  isLocal({ store, isReplicated }: DemandHost, call: Call): boolean {
+    if (!hasTicket(call)) return !isReplicated || (call.case === "batch" && store.isExternal);
+    const parts = parseTicket(call.value);
+    return parts !== undefined && store.isIssuerOf(call.value, parts);
+  }
+
+  /** Runs a call on this pod's own queue. @param host as `guard` has returned it. */
+  async execute(host: DemandHost, call: Call): Promise<CallResult> {
+    switch (call.case) {
+      case "lookup":
+        return named("item", await this.waitForItem(call.value, call.waitMs ?? 0, call.signal));
+      case "explain": {
+        const explain = () => this.#explain(call.value);
+        return named("explained", await host.store.withPredecessor(call.value, explain));
+      }
+      case "cancel":
+      case "redrive":
+      case "restart":
+        return named("item", await this.#change(call.value, call.case));
+      case "list":
+        return named("page", await listItems(host, call.value));
+      case "bulk": {
+        const bulk = readBulk(call.value);
+        const slice = bulk.ok ? await host.store.bulk(bulk.value) : bulk;
+        return slice.ok ? { ok: true, case: "slice", value: sliceMessage(slice.value) } : slice;
+      }
+      case "batch":
+        if (!host.isReplicated && !this.#components.isOnlyNode) return noBatchesIn(host.name);
+        return named("batch", await host.batch(call.value, call.contractTag));
+      case "describe":
+        return { ok: true, case: "report", value: host.report() };
+      default: {
+        const response = await host.administer(call);
+        return response.ok ? { ok: true, ...response.value } : response;
+      }
+    }
   }
 
   /** QUEUE_LOST, here and below, only means that this node does not have the item. */
@@ -142,28 +175,9 @@ export class Demands {
     return found.ok ? { ok: true, value: found.value.item } : found;
   }
 
-  /** One page of this node's own queue. */
-  async items(
-    demand: string,
-    { filter, limit, cursor = "0" }: ItemsQuery,
-  ): Promise<Result<ItemsPage>> {
-    const host = this.#hosts.get(demand);
-    if (host === undefined) return this.#unknown(demand);
-    if (!/^\d{1,15}$/.test(cursor)) return refused(invalidCursor);
-    const page = { limit: Math.min(limit, apiLimits.pageItems), after: Number(cursor) };
-    const found = await host.store.list(filter, page);
-    if (!found.ok) return found;
-    return { ok: true, value: { ...truncatePage(found.value), ...this.#coverageOf(host) } };
-  }
-
   /** See `Store.withItem`. */
   withItem<T>(ticket: string, act: () => Result<T> | Promise<Result<T>>) {
     return this.#hostOf(ticket)?.store.withItem(ticket, act) ?? act();
-  }
-
-  async explain(ticket: string): Promise<Result<ExplanationView>> {
-    const explain = () => this.#explain(ticket);
-    return this.#hostOf(ticket)?.store.withPredecessor(ticket, explain) ?? explain();
   }
 
   #explain(ticket: string): Result<ExplanationView> {
@@ -206,79 +220,19 @@ export class Demands {
     return ended;
   }
 
-  /** See `ProducerService.watch`. */
-  watch(ticket: string, waiter: object): boolean {
-    return this.#hostOf(ticket)?.store.watch(ticket, waiter) ?? false;
-  }
-
   unwatch(ticket: string, waiter: object): void {
     this.#hostOf(ticket)?.unwatch(ticket, waiter);
   }
 
-  /** Whether this class has the last word on a ticket. Otherwise a primary or the issuer has. */
-  isLocal(ticket: string): boolean {
-    const parts = parseUntrustedTicket(ticket);
-    return (parts && this.#hosts.get(parts.demand)?.store.isIssuerOf(ticket, parts)) ?? true;
-  }
-
-  async cancel(ticket: string): Promise<Result<ItemInfo>> {
-    return this.#change(ticket, (host, sequence) => host.cancel(sequence));
-  }
-
-  async redrive(ticket: string, restart?: boolean): Promise<Result<ItemInfo>> {
-    return this.#change(ticket, (host, sequence) => host.redrive(sequence, restart));
-  }
-
-  #change(ticket: string, act: (host: DemandHost, sequence: number) => Promise<Result<ItemInfo>>) {
+  #change(ticket: string, action: "cancel" | "redrive" | "restart") {
     return this.withItem(ticket, () => {
       const found = this.find(ticket);
-      return found.ok ? act(found.value.host, found.value.sequence) : found;
+      if (!found.ok) return found;
+      const { host, sequence } = found.value;
+      return action === "cancel"
+        ? host.cancel(sequence)
+        : host.redrive(sequence, action === "restart");
     });
-  }
-
-  /** Covers only this node's queue. Tickets of items at other pods match nothing. */
-  async bulk(demand: string, bulk: Bulk): Promise<Result<BulkResult>> {
-    const host = this.#hosts.get(demand);
-    if (host === undefined) return this.#unknown(demand);
-    const result = await host.store.bulk(bulk);
-    return result.ok ? { ok: true, value: { ...result.value, ...this.#coverageOf(host) } } : result;
-  }
-
-  async setPaused(demand: string, isPaused: boolean): Promise<Result<PauseResult>> {
-    const host = this.#hosts.get(demand);
-    if (host === undefined) return this.#unknown(demand);
-    const result = await host.setPaused(isPaused);
-    return result.ok
-      ? { ok: true, value: { hasChanged: result.value, ...this.#coverageOf(host) } }
-      : result;
-  }
-
-  /** @param contractTag that of the pod which has checked the page. @default this pod's */
-  async batch(demand: string, call: BatchCall, contractTag?: number): Promise<Result<Batch>> {
-    const host = this.#hosts.get(demand);
-    if (host === undefined) return this.#unknown(demand);
-    if (host.isReplicated || this.#components.isOnlyNode) return host.batch(call, contractTag);
-    return noBatchesIn(demand);
-  }
-
-  async liftHolds(demand: string, fairnessKey: string | undefined): Promise<Result<LiftedHolds>> {
-    const host = this.#hosts.get(demand);
-    if (host === undefined) return this.#unknown(demand);
-    const result = await host.liftHolds(fairnessKey);
-    return result.ok
-      ? { ok: true, value: { lifted: result.value, ...this.#coverageOf(host) } }
-      : result;
-  }
-
-  subscribeOutcomes(
-    demand: string,
-    options: Parameters<ProducerService["subscribeOutcomes"]>[1],
-    listener: (event: OutcomeEvent) => void,
-  ): Result<Unsubscribe> {
-    const host = this.#hosts.get(demand);
-    return host === undefined
-      ? this.#unknown(demand)
-      : { ok: true, value: host.outcomes.subscribe(options, listener) };
   }
 
   countReader({ demand, outcome }: ItemInfo, change: 1 | -1): void {
@@ -405,18 +359,35 @@ export class Demands {
     return this.#hosts.get(parseUntrustedTicket(ticket)?.demand ?? "");
   }
 
-  #coverageOf({ isReplicated }: DemandHost): Pick<ItemsPage, "pod"> {
-    return isReplicated ? {} : { pod: this.#components.self.nodeId };
-  }
-
   #unknown(name: string): ReturnType<typeof refusal> {
     const known = this.configured.filter((host) => !host.isStandby).map((host) => host.name);
     return unknownResource("Demand", name, known);
   }
 }
 
+/**
+ * A Demand for which the sidecar only stands by does not select the pod. So it is as unknown to
+ * the pod's programs as it is at every other worker.
+ */
+function isKnownTo(caller: Caller, { isStandby }: DemandHost): boolean {
+  return !isStandby || caller !== "program";
+}
+
+function named<const Case, T>(name: Case, result: Result<T>) {
+  return result.ok ? { ...result, case: name } : result;
+}
+
+async function listItems({ store }: DemandHost, list: ListItems): Promise<Result<ItemsPage>> {
+  const query = readQuery(list);
+  if (!query.ok) return query;
+  const { filter, limit, cursor = "0" } = query.value;
+  if (!/^\d{1,15}$/.test(cursor)) return refused(invalidCursor);
+  const found = await store.list(filter, { limit, after: Number(cursor) });
+  return found.ok ? { ok: true, value: truncatePage(found.value) } : found;
+}
+
 /** The refusal of a batch in a Demand with the durability Memory or Disk. */
-export function noBatchesIn(demand: string): Result<never> {
+export function noBatchesIn(demand: string): ReturnType<typeof refusal> {
   const detail =
     `The Demand ${demand} has the durability Memory or Disk, and so a queue in each node. A ` +
     "parent that goes on at another node could not find its batch again. Under `spillway run`, " +

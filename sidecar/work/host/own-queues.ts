@@ -19,6 +19,8 @@ import type {
 } from "../service/own-queue-service.ts";
 import type { ItemState } from "../service/work-service.ts";
 import { TableStore } from "./table-store.ts";
+import type { Call, CallResult } from "../service/calls.ts";
+import { bulkCall } from "../wire/call-messages.ts";
 
 type TableHost = DemandHost & { readonly store: TableStore };
 type Components = Pick<HostComponents, "self" | "clock" | "wallClock">;
@@ -180,25 +182,10 @@ export class OwnQueues implements OwnQueueService {
   }
 
   async change(action: ItemAction, tickets: readonly string[]): Promise<ItemChanges> {
-    const change = (ticket: string): Result<unknown> | Promise<Result<unknown>> => {
-      const found = this.#find(ticket);
-      if (!found.ok) return found;
-      const { host, sequence, item } = found.value;
-      if (action === "restart") return host.redrive(sequence, true);
-      if (action === "redrive") {
-        const isInBulk = tickets.length > 1 && item.state === "delayed";
-        return isInBulk && !host.queue.details(sequence, 0)?.waitsForRetry
-          ? notARetry
-          : host.redrive(sequence);
-      }
-      if (action === "cancel") return item.state === "cancelled" ? repeated : host.cancel(sequence);
-      if (item.state !== "dead") return notDead(item.state);
-      return host.store.bulk({ action, filter: { tickets: [ticket] } });
-    };
     const results = await Promise.all(
       [...new Set(tickets)].map(async (ticket) => ({
         ticket,
-        result: await this.#demands.withItem(ticket, () => change(ticket)),
+        result: await this.#change(action, ticket, tickets.length > 1),
       })),
     );
     return {
@@ -208,6 +195,31 @@ export class OwnQueues implements OwnQueueService {
         return [{ ticket, code: result.refusal.code, detail: result.refusal.detail }];
       }),
     };
+  }
+
+  /** Makes the public call of an action, and says why it has changed nothing. */
+  async #change(
+    action: ItemAction,
+    ticket: string,
+    isOneOfMany: boolean,
+  ): Promise<Result<unknown>> {
+    const found = await this.#demands.withItem(ticket, () => this.#find(ticket));
+    if (!found.ok) return found;
+    const { demand, state } = found.value.item;
+    if (action === "cancel" && state === "cancelled") return repeated;
+    if (action === "discard" || (action === "redrive" && isOneOfMany && state === "delayed")) {
+      const filter = { tickets: [ticket], state: action === "discard" ? "dead" : state } as const;
+      const result = await this.#call(bulkCall(demand, { action, filter }));
+      if (!result.ok || (result.case === "slice" && result.value.counts?.[filter.state]))
+        return result;
+      return action === "discard" ? notDead(state) : notARetry;
+    }
+    return this.#call({ case: action, value: ticket });
+  }
+
+  async #call(call: Call): Promise<CallResult> {
+    const host = this.#demands.guard(call, "operations");
+    return host.ok ? this.#demands.execute(host.value, call) : host;
   }
 
   #find(ticket: string): ReturnType<Demands["find"]> {

@@ -4,7 +4,8 @@ import {
   ReconnectingChannel,
   type ReconnectingChannelComponents,
 } from "../../peers/named-channels.ts";
-import { decodeResponse, encodeRequest, type QueueRequest } from "../wire/queue-messages.ts";
+import { decodeResponse, encodeRequest } from "../wire/queue-messages.ts";
+import type { Call } from "../service/calls.ts";
 
 /** The service name of the channels between the queues of one Demand. */
 export const queuesService = "queues";
@@ -16,7 +17,7 @@ export interface OtherQueue {
 }
 
 /** Undefined if there was no response. The request may still have been carried out. */
-export type CallResult = FromQueue["kind"] | undefined;
+type Response = FromQueue["kind"] | undefined;
 
 /** The timeout of a request, not counting the wait that it asks for. */
 const timeoutMs = 3_000;
@@ -27,7 +28,7 @@ export interface QueueClientComponents extends ReconnectingChannelComponents {
 
 interface PendingCall {
   readonly bytes: Uint8Array;
-  readonly finish: (response: CallResult) => void;
+  readonly finish: (response: Response) => void;
   isSent: boolean;
 }
 
@@ -78,13 +79,13 @@ export class QueueClient {
    * Sends a request as soon as the channel is open.
    * @param waitMs how long the request asks the other pod to wait. It extends the timeout.
    */
-  request(kind: QueueRequest, waitMs = 0): Promise<CallResult> {
+  request(request: Call, waitMs = 0): Promise<Response> {
     return new Promise((resolve) => {
       const { timers } = this.#components;
       this.#lastNumber += 1;
       const number = this.#lastNumber;
       // Encode now, so that an error rejects this call. In `opened` it would end the process.
-      const bytes = encodeRequest(number, kind);
+      const bytes = encodeRequest(number, request);
       let cancelTimer = timers.after(timeoutMs, () => {
         if (!call.isSent || waitMs === 0) {
           this.#finish(number, undefined);
@@ -94,7 +95,7 @@ export class QueueClient {
           this.#finish(number, undefined);
         });
       });
-      const finish = (response: CallResult): void => {
+      const finish = (response: Response): void => {
         cancelTimer();
         resolve(response);
       };
@@ -113,7 +114,7 @@ export class QueueClient {
     call.isSent ||= this.#channel.send(call.bytes);
   }
 
-  #finish(number: number, response: CallResult): void {
+  #finish(number: number, response: Response): void {
     const call = this.#calls.get(number);
     this.#calls.delete(number);
     this.#lastUsedMs = this.#components.clock.nowMs();

@@ -1,26 +1,16 @@
-import type { ListItems } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import {
-  type ItemCall,
-  ItemOperation,
-  type ToQueue,
-} from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { ToQueue } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
-import type { Refusal, Result } from "../../refusals/refusal.ts";
 import type { ChannelId, ChannelHandler, Channels } from "../../peers/channels.ts";
 import type { DemandHost } from "../host/demand-host.ts";
 import type { Demands } from "../host/demands.ts";
-import { itemMessageOf } from "../queue/item-record.ts";
-import { readBulk, readQuery, sliceMessage } from "../wire/call-messages.ts";
-import { lostItem, parseTicket } from "../core/ticket.ts";
 import {
   encodeResponse,
   decodeRequest,
-  explanationResponse,
   type QueueResponse,
-  reportResponse,
+  responseOf,
 } from "../wire/queue-messages.ts";
-import type { ItemInfo } from "../service/work-service.ts";
+import type { Call } from "../service/calls.ts";
 
 /** The longest wait of one request. A client that wants to wait longer repeats it. */
 export const maxWaitMs = 10_000;
@@ -53,7 +43,9 @@ export class QueueResponder implements ChannelHandler {
       return;
     }
     const { channels } = this.#components;
-    void this.#respondSafely(message).then((response) => {
+    // An error becomes a response, so that it cannot end the process.
+    const responded = this.#respond(message).catch((error) => this.#errorResponse(error));
+    void responded.then((response) => {
       channels.sendLazily(channel, payloadBytesOf(response), () =>
         this.#encode(message.call, response),
       );
@@ -64,16 +56,23 @@ export class QueueResponder implements ChannelHandler {
     this.#closed.abort();
   }
 
-  /** Turns any error into a response, so that it cannot end the process. */
-  async #respondSafely({ kind }: ToQueue): Promise<QueueResponse> {
-    try {
-      const host = this.#demands.hosts.get(this.#demand);
-      if (host === undefined) return notHere;
-      if (kind.case === "describe") return reportResponse(host.report());
-      return await this.#respondAsPrimary(host, kind);
-    } catch (error) {
-      return this.#errorResponse(error);
-    }
+  async #respond(message: ToQueue): Promise<QueueResponse> {
+    const kind = message.kind.case === "app" ? message.kind.value.kind : message.kind;
+    // The sender of a newer version expects that older pods do not know its call.
+    if (kind.case === undefined) return notHere;
+    const call: Call = {
+      ...kind,
+      // A pod of one Demand must not access the items of other Demands.
+      demand: this.#demand,
+      waitMs: Math.min(message.waitMs, maxWaitMs),
+      signal: this.#closed.signal,
+      contractTag: message.contractTag,
+    };
+    const host = this.#demands.guard(call, "pod");
+    if (!host.ok) return notHere;
+    // A report says itself whether it is of a primary, and is needed most while that is stalled.
+    if (call.case === "describe") return this.#execute(host.value, call);
+    return this.#respondAsPrimary(host.value, call);
   }
 
   #encode(call: bigint, response: QueueResponse): Uint8Array {
@@ -94,97 +93,16 @@ export class QueueResponder implements ChannelHandler {
    * The backup first confirms what was read. So a primary that was replaced does not respond, and
    * no failover takes a response back.
    */
-  async #respondAsPrimary(host: DemandHost, kind: ToQueue["kind"]): Promise<QueueResponse> {
+  async #respondAsPrimary(host: DemandHost, call: Call): Promise<QueueResponse> {
     const { queue } = host;
     const isServing = (): boolean => host.isServing && host.queue === queue;
-    const isOfOthers = kind.case === "item" && !this.#demands.isLocal(kind.value.ticket);
-    if (!isServing() || (isOfOthers && !host.isReplicated)) return notHere;
-    const response = await this.#respond(kind);
-    if (!isServing() || !(await host.commit()) || host.queue !== queue) return notHere;
-    return response === notHere ? { case: "refused", value: { ...lostItem } } : response;
+    if (!isServing() || !(host.isReplicated || this.#demands.isLocal(host, call))) return notHere;
+    const response = await this.#execute(host, call);
+    return isServing() && (await host.commit()) && host.queue === queue ? response : notHere;
   }
 
-  async #respond(kind: ToQueue["kind"]): Promise<QueueResponse> {
-    const [demands, demand] = [this.#demands, this.#demand];
-    switch (kind.case) {
-      case "item":
-        return this.#item(kind.value);
-      case "list":
-        return this.#list(kind.value);
-      case "bulk": {
-        const bulk = readBulk(kind.value);
-        const result = bulk.ok ? await demands.bulk(demand, bulk.value) : bulk;
-        return responseOf(result, (it) => ({ case: "slice", value: sliceMessage(it) }));
-      }
-      case "setPaused": {
-        const result = await demands.setPaused(demand, kind.value);
-        return responseOf(result, (it) => ({ case: "hasChanged", value: it.hasChanged }));
-      }
-      case "batch": {
-        const { call, contractTag } = kind.value;
-        if (call === undefined) return notHere;
-        const result = await demands.batch(demand, call, contractTag);
-        return responseOf(result, (value) => ({ case: "batch", value }));
-      }
-      case "liftHolds": {
-        const result = await demands.liftHolds(demand, kind.value.fairnessKey);
-        return responseOf(result, (it) => ({ case: "holdsLifted", value: it.lifted }));
-      }
-      default:
-        // A request type from a newer version. Its sender expects that older pods do not know it.
-        return notHere;
-    }
-  }
-
-  async #item(call: ItemCall): Promise<QueueResponse> {
-    const ticket = parseTicket(call.ticket);
-    // A pod of one Demand must not access the items of other Demands.
-    if (ticket?.demand !== this.#demand) return notHere;
-    return this.#execute(call);
-  }
-
-  async #list(list: ListItems): Promise<QueueResponse> {
-    const query = readQuery(list);
-    const page = query.ok ? await this.#demands.items(this.#demand, query.value) : query;
-    if (!page.ok) return refusalResponse(page.refusal);
-    const nowMs = this.#components.clock.nowMs();
-    const items = page.value.items.map((item) => ({
-      ...itemMessageOf(item.ticket, item, nowMs),
-      sequence: item.sequence,
-    }));
-    return { case: "page", value: { items, more: page.value.more } };
-  }
-
-  async #execute({ ticket, operation, waitMs }: ItemCall): Promise<QueueResponse> {
-    const demands = this.#demands;
-    switch (operation) {
-      case ItemOperation.GET: {
-        const limitedMs = Math.min(waitMs, maxWaitMs);
-        return this.#itemResponse(
-          await demands.waitForItem(ticket, limitedMs, this.#closed.signal),
-        );
-      }
-      case ItemOperation.CANCEL:
-        return this.#itemResponse(await demands.cancel(ticket));
-      case ItemOperation.REDRIVE:
-        return this.#itemResponse(await demands.redrive(ticket));
-      case ItemOperation.RESTART:
-        return this.#itemResponse(await demands.redrive(ticket, true));
-      case ItemOperation.EXPLAIN: {
-        const explained = await demands.explain(ticket);
-        return explained.ok
-          ? explanationResponse(explained.value)
-          : refusalResponse(explained.refusal);
-      }
-      default:
-        return notHere;
-    }
-  }
-
-  #itemResponse(found: Result<ItemInfo>): QueueResponse {
-    if (!found.ok) return refusalResponse(found.refusal);
-    const nowMs = this.#components.clock.nowMs();
-    return { case: "item", value: itemMessageOf(found.value.ticket, found.value, nowMs) };
+  async #execute(host: DemandHost, call: Call): Promise<QueueResponse> {
+    return responseOf(await this.#demands.execute(host, call), this.#components.clock.nowMs());
   }
 }
 
@@ -195,14 +113,4 @@ function payloadBytesOf(response: QueueResponse): number {
     const kind = outcome?.kind;
     return sum + (request?.length ?? 0) + (kind?.case === "result" ? kind.value.length : 0);
   }, 0);
-}
-
-function responseOf<T>(result: Result<T>, of: (value: T) => QueueResponse): QueueResponse {
-  return result.ok ? of(result.value) : refusalResponse(result.refusal);
-}
-
-function refusalResponse({ code, detail, retryAfterMs, fieldPath }: Refusal): QueueResponse {
-  return code === "QUEUE_LOST"
-    ? notHere
-    : { case: "refused", value: { code, detail, retryAfterMs, fieldPath } };
 }

@@ -1,7 +1,8 @@
 /**
  * The inputs and effects of a DemandQueue. The messages are in proto/spillway/work/v1/work.proto.
  */
-import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Batch, BatchCall, Call, Called } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { FromQueue, ToQueue } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import type { ItemCounts } from "../../reports/demand-report.ts";
@@ -93,6 +94,25 @@ export interface BulkSlice {
   readonly next?: string | undefined;
 }
 
+/** The calls of both schemas. ../service/calls.ts explains their way. */
+export type CallKind = Exclude<Call["kind"] | ToQueue["kind"], { case: "app" | undefined }>;
+
+/** These calls are about one item, and their value is its ticket. */
+export const ticketCases = ["lookup", "explain", "cancel", "redrive", "restart"] as const;
+export type TicketCase = (typeof ticketCases)[number];
+
+/** These calls need nothing of a store, and reach the engine as they are. So does a new one. */
+export type AdminCall = Exclude<
+  CallKind,
+  { case: TicketCase | "list" | "bulk" | "batch" | "describe" }
+>;
+
+/** These responses reach their caller as they are. So does a new one. */
+export type PlainResponse = Exclude<
+  Called["kind"] | FromQueue["kind"],
+  { case: "item" | "page" | "explained" | "report" | "refusal" | "refused" | "app" | undefined }
+>;
+
 /** An input of a DemandQueue. The caller chooses `call`, which is unique among its open calls. */
 export type DemandInput =
   /**
@@ -129,8 +149,8 @@ export type DemandInput =
     }
   /** The caller has used `validateBulk`. The reply is `slice` or `refused`. */
   | { readonly type: "bulk"; readonly call: number; readonly bulk: Bulk }
-  /** Sets or lifts the pause of a call. The reply is `pauseSet` or `refused`. */
-  | { readonly type: "setPaused"; readonly call: number; readonly isPaused: boolean }
+  /** The reply is `response` or `refused`. */
+  | { readonly type: "admin"; readonly call: number; readonly request: AdminCall }
   /**
    * Reads or extends a batch. The reply is `batch` or `refused`. The queue retains the requests of
    * the page. `contractTag` and `refusal` are as in `add`.
@@ -142,8 +162,6 @@ export type DemandInput =
       readonly contractTag: number;
       readonly refusal?: WorkRefusal | undefined;
     }
-  /** Ends the hold of a fairness key, or of all. The reply is `holdsLifted`. */
-  | { readonly type: "liftHolds"; readonly call: number; readonly fairnessKey: string | undefined }
   /**
    * A peer has opened a channel with a Hello for this demand. That Hello follows as a `message`.
    * The caller chooses the channel's id and never reuses it.
@@ -206,9 +224,8 @@ export type DemandReply =
   | { readonly kind: "cancelled"; readonly sequence: number; readonly state: ItemState }
   | { readonly kind: "redriven"; readonly sequence: number; readonly state: ItemState }
   | { readonly kind: "woken" }
-  | { readonly kind: "holdsLifted"; readonly count: number }
   | { readonly kind: "slice"; readonly slice: BulkSlice }
-  | { readonly kind: "pauseSet"; readonly hasChanged: boolean }
+  | { readonly kind: "response"; readonly response: PlainResponse }
   | { readonly kind: "batch"; readonly batch: Batch }
   | { readonly kind: "refused"; readonly refusal: WorkRefusal };
 

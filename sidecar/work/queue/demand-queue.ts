@@ -72,7 +72,7 @@ import { addContinuation, renewLeases, restoreRecords } from "./restore.ts";
 import type { RestoredRecord } from "../items/state-records.ts";
 import type { Age } from "../items/age-index.ts";
 import { DemandCalls } from "./demand-calls.ts";
-import type { DemandEffect, DemandInput, DemandReply } from "./demand-events.ts";
+import type { AdminCall, DemandEffect, DemandInput, DemandReply } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
 import { handleMessage } from "./demand-protocol.ts";
@@ -195,8 +195,7 @@ export class DemandQueue {
       case "cancel":
       case "redrive":
       case "bulk":
-      case "setPaused":
-      case "liftHolds":
+      case "admin":
         state.reply(input.call, this.#respond(input, nowMs));
         return;
       case "batch":
@@ -550,11 +549,23 @@ export class DemandQueue {
         return redriveItem(state, input, nowMs);
       case "bulk":
         return changeItems(state, input.bulk, { nowMs, hasWaiters: this.#calls.waiters > 0 });
-      case "setPaused":
-        if (!input.isPaused && state.options.paused) return state.refuse(pausedByManifest);
-        return { kind: "pauseSet", hasChanged: state.pauses.set("call", input.isPaused) };
-      case "liftHolds":
-        return { kind: "holdsLifted", count: state.store.limiter.liftHolds(input.fairnessKey) };
+      case "admin":
+        return this.#administer(input.request);
+    }
+  }
+
+  #administer(call: AdminCall): DemandReply {
+    const state = this.#state;
+    switch (call.case) {
+      case "setPaused": {
+        if (!call.value && state.options.paused) return state.refuse(pausedByManifest);
+        const value = state.pauses.set("call", call.value);
+        return { kind: "response", response: { case: "hasChanged", value } };
+      }
+      case "liftHolds": {
+        const value = state.store.limiter.liftHolds(call.value.fairnessKey);
+        return { kind: "response", response: { case: "holdsLifted", value } };
+      }
     }
   }
 

@@ -2,18 +2,18 @@
  * The work API that HTTP routes, gRPC streams and push delivery call. Payloads are bytes: the HTTP
  * routes convert them from and to JSON.
  */
-import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { ResolvedContract } from "../../contract/contract.ts";
 import type { PulledItem, Settlement } from "../provider/capability-events.ts";
 import type { ItemFilter } from "../items/item-filter.ts";
-import type { AddOptions, Bulk, BulkSlice } from "../queue/demand-events.ts";
+import type { AddOptions, BulkSlice } from "../queue/demand-events.ts";
 import type { ItemInfo, ItemState } from "../core/item.ts";
 import type { NotReadyReason } from "../core/not-ready-reason.ts";
 import type { ItemPage } from "../core/snapshot.ts";
-import type { ReasonCode } from "./reason-code.ts";
 import type { Result } from "../../refusals/refusal.ts";
+import type { Call, CallResult } from "./calls.ts";
 
+export type { ExplanationView } from "./calls.ts";
 export type { PulledItem, Settlement } from "../provider/capability-events.ts";
 export type { ItemFilter } from "../items/item-filter.ts";
 export type { AddOptions, Bulk } from "../queue/demand-events.ts";
@@ -28,16 +28,6 @@ export interface ClockReadings {
 
 export interface BulkResult extends BulkSlice, Pick<ItemsPage, "pod"> {}
 
-export interface PauseResult extends Pick<ItemsPage, "pod"> {
-  /** False if the queue was already paused by a call, or was not. */
-  readonly hasChanged: boolean;
-}
-
-export interface LiftedHolds extends Pick<ItemsPage, "pod"> {
-  /** The number of fairness keys that were held. */
-  readonly lifted: number;
-}
-
 /** Selects one page of a Demand's items. */
 export interface ItemsQuery {
   /** 1 to 1,000. */
@@ -50,23 +40,6 @@ export interface ItemsQuery {
 export interface ItemsPage extends ItemPage {
   /** Only with `Memory` and `Disk`: the node id of the one pod whose queue is covered. */
   readonly pod?: string;
-}
-
-/** Why an item is in its current state. */
-export interface ExplanationView {
-  readonly state: ItemState;
-  /** The node whose queue has the item. */
-  readonly nodeId: string;
-  /**
-   * The most immediate reason comes first. The list can be empty between two ticks of the queue.
-   */
-  readonly reasons: readonly {
-    readonly code: ReasonCode;
-    /** A human-readable clause. */
-    readonly message: string;
-    /** The values in the message, for programs. */
-    readonly facts: { readonly [name: string]: string | number | boolean };
-  }[];
 }
 
 /** The channel between a Capability and one Demand. */
@@ -140,11 +113,8 @@ export interface ProducerService {
     options: AddOptions,
     signal?: AbortSignal,
   ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>>;
-  /**
-   * Looks up an item, in this pod or in another pod of the Demand. Refusals: UNKNOWN_DEMAND,
-   * UNKNOWN_TICKET, OUTCOME_DROPPED, QUEUE_LOST, QUEUE_AWAY.
-   */
-  item(ticket: string): Promise<Result<ItemInfo>>;
+  /** Runs any other call of a producer, at the pod that has its queue. See calls.ts. */
+  call<C extends Call>(call: C): Promise<CallResult<C["case"]>>;
   /**
    * Makes `subscribeOutcomes` at this pod report the outcome of this unfinished item.
    * @returns false if it cannot, because the item is in the own queue of another pod.
@@ -157,42 +127,6 @@ export interface ProducerService {
   unwatch(ticket: string, waiter: object): void;
   /** Whether the Demand has `overflow: Wait`. */
   addsMayWait(demand: string): boolean;
-  /**
-   * Lists the items of a queue, which is scanned for that. Refusals:
-   * UNKNOWN_DEMAND, and INVALID_ARGUMENT for the filter or the cursor.
-   */
-  items(demand: string, query: ItemsQuery): Promise<Result<ItemsPage>>;
-  /** Explains why the item is not moving. The refusals are those of `item`. */
-  explain(ticket: string): Promise<Result<ExplanationView>>;
-  /** Resolves when the item has an outcome, `waitMs` has passed, or `signal` aborts. */
-  waitForItem(ticket: string, waitMs: number, signal?: AbortSignal): Promise<Result<ItemInfo>>;
-  /** Idempotent. The refusals are those of `item`, and ALREADY_ENDED. */
-  cancel(ticket: string): Promise<Result<ItemInfo>>;
-  /**
-   * Starts the next run of a dead item, or ends the delay of a delayed one. The refusals are those
-   * of `item`, QUEUE_FULL, DRAINING, and INVALID_ARGUMENT in any other state.
-   * @param restart a dead item loses its checkpoint, and gets the next generation.
-   */
-  redrive(ticket: string, restart?: boolean): Promise<Result<ItemInfo>>;
-  /**
-   * Counts or changes one slice of the items that match a filter. Repeat it with `next` as its
-   * cursor. If a primary fails meanwhile, `counts` may lack the items of one slice. Refusals:
-   * UNKNOWN_DEMAND, INVALID_ARGUMENT, UNKNOWN_TICKET, DRAINING, QUEUE_AWAY.
-   */
-  bulk(demand: string, bulk: Bulk): Promise<Result<BulkResult>>;
-  /** Refusals: UNKNOWN_DEMAND, QUEUE_AWAY, and INVALID_ARGUMENT for lifting `spec.paused`. */
-  setPaused(demand: string, isPaused: boolean): Promise<Result<PauseResult>>;
-  /**
-   * Reads or extends a batch (../items/batches.ts). The caller must have checked the requests of a
-   * page against the Demand's current contract. Refusals: UNKNOWN_DEMAND, INVALID_ARGUMENT,
-   * PAYLOAD_TOO_LARGE, QUEUE_FULL, STORAGE_FULL, DRAINING, QUEUE_AWAY.
-   */
-  batch(demand: string, call: BatchCall): Promise<Result<Batch>>;
-  /**
-   * Ends holds that workers have set. Refusals: UNKNOWN_DEMAND, QUEUE_AWAY.
-   * @param fairnessKey is empty for the items without one. If undefined, all holds end.
-   */
-  liftHolds(demand: string, fairnessKey: string | undefined): Promise<Result<LiftedHolds>>;
   /**
    * Subscribes to the later outcomes of a Demand. They include all that this pod awaits.
    * @param options.onEnd called when the Demand is dropped. No events follow, even if it is

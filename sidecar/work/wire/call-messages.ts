@@ -14,7 +14,19 @@ import { validateBulk } from "../queue/item-changes.ts";
 import { type ItemFilter, validateFilter } from "../items/item-filter.ts";
 import type { ItemsQuery } from "../service/work-service.ts";
 
-export function filterMessage({ tickets = [], ...fields }: ItemFilter): FilterMessage {
+export function bulkCall(demand: string, { filter, all = false, restart = false, ...rest }: Bulk) {
+  const $typeName = "spillway.app.v1.Bulk";
+  const value = { $typeName, ...rest, all, restart, filter: filterMessage(filter) } as const;
+  return { demand, case: "bulk", value } as const;
+}
+
+export function listCall(demand: string, { filter, ...page }: ItemsQuery) {
+  const $typeName = "spillway.app.v1.ListItems";
+  const value = { $typeName, ...page, filter: filterMessage(filter) } as const;
+  return { demand, case: "list", value } as const;
+}
+
+function filterMessage({ tickets = [], ...fields }: ItemFilter): FilterMessage {
   return { $typeName: "spillway.app.v1.ItemFilter", ...fields, tickets: [...tickets] };
 }
 

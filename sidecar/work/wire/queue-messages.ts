@@ -1,6 +1,13 @@
 /** Encodes, decodes and validates the messages between the queues of one Demand. */
-import { create, type JsonObject, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import {
+  create,
+  type DescMessage,
+  type JsonObject,
+  type MessageInitShape,
+  toBinary,
+} from "@bufbuild/protobuf";
 import { toQueueCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import { CalledSchema, CallSchema } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import {
   type Explained,
   type FromQueue,
@@ -9,27 +16,32 @@ import {
   type ToQueue,
   ToQueueSchema,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import type { DemandReportSchema } from "../../../proto/gen/spillway/queues/v1/report_pb.ts";
-import type { DemandReport } from "../../reports/demand-report.ts";
+import { demandReportOf } from "../../reports/demand-report.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
 import { problemStatus, type ProblemCode, type Refusal } from "../../refusals/refusal.ts";
 import { itemStates } from "../core/item.ts";
 import { reasonCodes } from "../service/reason-code.ts";
-import type { ExplanationView } from "../service/work-service.ts";
+import type { Call, CallResult, ExplanationView } from "../service/calls.ts";
+import { itemMessageOf, itemOfMessage } from "../queue/item-record.ts";
 import { tryDecode } from "./try-decode.ts";
 import { isValidInfo } from "./record-codec.ts";
 
 const payloads = new SlabAllocator();
 
-/** A request, without its number. */
-export type QueueRequest = NonNullable<MessageInitShape<typeof ToQueueSchema>["kind"]>;
-
 /** A response, without the number of its request. */
 export type QueueResponse = NonNullable<MessageInitShape<typeof FromQueueSchema>["kind"]>;
 
 /** @returns bytes that the caller owns. */
-export function encodeRequest(call: number, kind: QueueRequest): Uint8Array {
-  return toQueueCodec.encode(create(ToQueueSchema, { call: BigInt(call), kind }));
+export function encodeRequest(number: number, call: Call): Uint8Array {
+  const { waitMs, contractTag } = call;
+  const kind = embedded(CallSchema, call) as ToQueue["kind"];
+  const message = create(ToQueueSchema, { call: BigInt(number), kind, waitMs, contractTag });
+  return toQueueCodec.encode(message);
+}
+
+/** A case that the schema of gRPC has travels in its message, and any other beside it. */
+function embedded(schema: DescMessage, kind: { readonly case: string }) {
+  return Object.hasOwn(schema.field, kind.case) ? { case: "app", value: { kind } } : kind;
 }
 
 /** @returns bytes that the caller owns. */
@@ -52,28 +64,69 @@ export function decodeResponse(bytes: Uint8Array): FromQueue | undefined {
   return isValid ? message : undefined;
 }
 
-/** `create` does not change the lists of the report, although its type allows that. */
-export function reportResponse(report: DemandReport): QueueResponse {
-  return { case: "report", value: report as MessageInitShape<typeof DemandReportSchema> };
+export function responseOf(result: CallResult, nowMs: number): QueueResponse {
+  if (!result.ok) return { case: "refused", value: result.refusal };
+  switch (result.case) {
+    case "item":
+      return { case: "item", value: itemMessageOf(result.value.ticket, result.value, nowMs) };
+    case "page": {
+      const items = result.value.items.map((item) => ({
+        ...itemMessageOf(item.ticket, item, nowMs),
+        sequence: item.sequence,
+      }));
+      return { case: "page", value: { items, more: result.value.more } };
+    }
+    default:
+      // Reports and explanations have the fields of their messages, and `create` only reads them.
+      return embedded(CalledSchema, result) as QueueResponse;
+  }
 }
 
-export function explanationResponse({ state, reasons }: ExplanationView): QueueResponse {
-  const encoded = reasons.map(({ code, message, facts }) => ({
-    code,
-    message,
-    facts: { ...facts },
-  }));
-  return { case: "explained", value: { state, reasons: encoded } };
+/** @returns undefined if the sender is not the call's home, or this version cannot read it. */
+export function resultOf(
+  kind: FromQueue["kind"],
+  { demand, nodeId }: { readonly demand: string; readonly nodeId: string },
+  nowMs: number,
+): CallResult | undefined {
+  switch (kind.case) {
+    case undefined:
+      return undefined;
+    case "refused": {
+      const refusal = refusalOf(kind.value);
+      return refusal && { ok: false, refusal };
+    }
+    case "item": {
+      const value = itemOfMessage(kind.value, demand, nowMs);
+      return value && { ok: true, case: "item", value };
+    }
+    case "page": {
+      const items = kind.value.items.flatMap((it) => itemOfMessage(it, demand, nowMs) ?? []);
+      return { ok: true, case: "page", value: { items, more: kind.value.more } };
+    }
+    case "explained": {
+      const value = explanationOf(kind.value, nodeId);
+      return value && { ok: true, case: "explained", value };
+    }
+    case "report": {
+      const value = demandReportOf(kind.value);
+      return value && { ok: true, case: "report", value };
+    }
+    case "app": {
+      const { kind: plain } = kind.value;
+      // Pods send items and refusals in their own, richer messages.
+      const isOwn = plain.case === "item" || plain.case === "page" || plain.case === "refusal";
+      return isOwn || plain.case === undefined ? undefined : { ok: true, ...plain };
+    }
+    default:
+      return { ok: true, ...kind };
+  }
 }
 
 /**
  * @param nodeId the pod that has sent the explanation.
  * @returns undefined if this version does not know the state. Unknown reasons are left out.
  */
-export function explanationOf(
-  { state, reasons }: Explained,
-  nodeId: string,
-): ExplanationView | undefined {
+function explanationOf({ state, reasons }: Explained, nodeId: string): ExplanationView | undefined {
   const known = itemStates.find((it) => it === state);
   if (known === undefined) return undefined;
   const decoded = reasons.flatMap(({ code, message, facts = {} }) => {
@@ -91,7 +144,7 @@ function scalarFacts(facts: JsonObject): ExplanationView["reasons"][number]["fac
 }
 
 /** @returns undefined for an empty code, which means that the pod does not have the item. */
-export function refusalOf({ code, detail, retryAfterMs, fieldPath }: Refused): Refusal | undefined {
+function refusalOf({ code, detail, retryAfterMs, fieldPath }: Refused): Refusal | undefined {
   if (code === "") return undefined;
   const retry = retryAfterMs === undefined ? {} : { retryAfterMs };
   return {

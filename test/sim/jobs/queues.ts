@@ -63,7 +63,10 @@ export class ReplicatedQueue implements JobsQueue {
   }
 
   setPaused(from: JobWorker, isPaused: boolean): void {
-    callPrimary(this.#dependencies, from, { type: "setPaused", isPaused });
+    callPrimary(this.#dependencies, from, {
+      type: "admin",
+      request: { case: "setPaused", value: isPaused },
+    });
   }
 }
 
@@ -108,7 +111,10 @@ export class TableQueue implements JobsQueue {
   }
 
   setPaused(from: JobWorker, isPaused: boolean): void {
-    callPrimary(this.#run.dependencies, from, { type: "setPaused", isPaused });
+    callPrimary(this.#run.dependencies, from, {
+      type: "admin",
+      request: { case: "setPaused", value: isPaused },
+    });
   }
 }
 

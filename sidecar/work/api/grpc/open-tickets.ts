@@ -99,7 +99,7 @@ export class OpenTickets {
 
   /** Cancels an item. For a ticket of this stream, it retries while the queue is unreachable. */
   async cancel(ticket: string): Promise<void> {
-    const cancelled = await this.#components.work.cancel(ticket);
+    const cancelled = await this.#components.work.call({ case: "cancel", value: ticket });
     const isDelivered =
       cancelled.ok || cancelled.refusal.code === "ALREADY_ENDED" || isFinal(cancelled.refusal);
     if (isDelivered || !this.#waiters.has(ticket)) return;
@@ -145,7 +145,7 @@ export class OpenTickets {
     const { work } = this.#components;
     this.#lookups += 1;
     if (this.#toCancel.delete(ticket)) await this.cancel(ticket);
-    const found = await work.item(ticket);
+    const found = await work.call({ case: "lookup", value: ticket });
     this.#lookups -= 1;
     if (found.ok ? found.value.outcome !== undefined : isFinal(found.refusal)) {
       this.#report(ticket, found);

@@ -8,13 +8,14 @@ import type {
 } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { refusalMessage, unexpectedCommand } from "../../../http/grpc/opening-handler.ts";
 import { apiLimits } from "../../../http/limits.ts";
-import { refusal, type Result } from "../../../refusals/refusal.ts";
+import { type Refusal, refusal, type Result } from "../../../refusals/refusal.ts";
 import { batchesBytes } from "../../core/item-batches.ts";
+import { foreignTicket, refused } from "../../core/refusal.ts";
 import { parseTicket } from "../../core/ticket.ts";
 import { pageBytes } from "../../queue/item-validation.ts";
+import type { CallResult } from "../../service/calls.ts";
 import { cursorAfter, listedBytes } from "../../service/item-pages.ts";
 import type { ItemInfo, ItemsPage, WorkService } from "../../service/work-service.ts";
-import { readBulk, readQuery, sliceMessage } from "../../wire/call-messages.ts";
 import type { ProgramContract } from "./program-contract.ts";
 
 interface Response {
@@ -37,50 +38,28 @@ export class ProducerCalls {
   }
 
   async respond(call: Call["kind"]): Promise<Response> {
-    const [work, demand] = [this.#work, this.#demand];
-    switch (call.case) {
-      case "lookup":
-      case "cancel": {
-        const { value: ticket } = call;
-        const found =
-          this.refuseForeign(ticket) ??
-          (await (call.case === "cancel" ? work.cancel(ticket) : work.item(ticket)));
-        return responseOf(found, (it) => ({
-          kind: { case: "item", value: this.#statusOf(it) },
-          sizeBytes: outcomeBytes(found) + (it.request?.length ?? 0) + batchesBytes(it.batches),
-        }));
-      }
-      case "list": {
-        const query = readQuery(call.value);
-        const page = query.ok ? await work.items(demand, query.value) : query;
-        return responseOf(page, (it) => this.#pageResponse(it));
-      }
-      case "bulk": {
-        const bulk = readBulk(call.value);
-        const slice = bulk.ok ? await work.bulk(demand, bulk.value) : bulk;
-        return responseOf(slice, (it) => ({ kind: { case: "slice", value: sliceMessage(it) } }));
-      }
-      case "setPaused":
-        return responseOf(await work.setPaused(demand, call.value), (it) => ({
-          kind: { case: "hasChanged", value: it.hasChanged },
-        }));
-      case "batch":
-        return responseOf(await this.#batch(call.value), (value) => ({
-          kind: { case: "batch", value },
-        }));
-      case undefined:
-        return { kind: { case: "refusal", value: refusalMessage(unexpectedCommand) } };
-    }
+    if (call.case === undefined) return refusalResponse(unexpectedCommand);
+    const result = await (call.case === "batch"
+      ? this.#batch(call.value)
+      : this.#work.call({ ...call, demand: this.#demand }));
+    if (!result.ok) return refusalResponse(result.refusal);
+    if (result.case === "page") return this.#pageResponse(result.value);
+    if (result.case !== "item") return { kind: result };
+    const { request, batches } = result.value;
+    return {
+      kind: { case: "item", value: this.#statusOf(result.value) },
+      sizeBytes: outcomeBytes(result) + (request?.length ?? 0) + batchesBytes(batches),
+    };
   }
 
   /** The program would decode the result of another Demand with the wrong contract. */
   refuseForeign(ticket: string): Result<never> | undefined {
     const demand = this.#demand;
     if ((parseTicket(ticket)?.demand ?? demand) === demand) return undefined;
-    return refusal("UNKNOWN_TICKET", `The Demand ${demand} has no item with this ticket.`);
+    return refused(foreignTicket(demand));
   }
 
-  async #batch(call: BatchCall): ReturnType<WorkService["batch"]> {
+  async #batch(call: BatchCall): Promise<CallResult<"batch">> {
     const { items = [] } = call.page ?? {};
     const sizeBytes = pageBytes(items);
     if (sizeBytes > 0 && this.#pageBytes >= apiLimits.windowBytes) return tooManyPages;
@@ -95,7 +74,7 @@ export class ProducerCalls {
       add.request = request.value;
     }
     this.#pageBytes += sizeBytes;
-    const result = await this.#work.batch(this.#demand, call);
+    const result = await this.#work.call({ demand: this.#demand, case: "batch", value: call });
     this.#pageBytes -= sizeBytes;
     return result;
   }
@@ -148,9 +127,8 @@ const tooManyPages = {
   },
 } as const;
 
-function responseOf<T>(result: Result<T>, of: (value: T) => Response): Response {
-  if (result.ok) return of(result.value);
-  return { kind: { case: "refusal", value: refusalMessage(result.refusal) } };
+function refusalResponse(reason: Refusal): Response {
+  return { kind: { case: "refusal", value: refusalMessage(reason) } };
 }
 
 export function outcomeOf(number: bigint, ticket: string, found: Result<ItemInfo>): Outcome {

@@ -19,6 +19,7 @@ import { itemStates } from "../../core/item.ts";
 import { noItems, totalOf } from "../../items/kinds.ts";
 import { maxFilterTickets } from "../../items/item-filter.ts";
 import type { Bulk, BulkResult, WorkService } from "../../service/work-service.ts";
+import { bulkCall, sliceOf } from "../../wire/call-messages.ts";
 import { parseWait } from "./add-options.ts";
 import { batchIdSchema, filterFields, type FilterInput, parseFilter } from "./item-filter.ts";
 import { countsSchema, coveredPodSchema, restartSchema, ticketSchema } from "./item-schemas.ts";
@@ -116,13 +117,13 @@ async function runBulk(
   for (;;) {
     const { all, restart } = input;
     const bulk = { action, filter: filter.value, all, restart, limit, cursor };
-    const slice = await work.bulk(demand, bulk);
+    const slice = await work.call(bulkCall(demand, bulk));
     if (!slice.ok) {
       const changed = action === "count" ? 0 : totalOf(sum.counts);
       const detail = `${slice.refusal.detail} Items that the call had changed: ${changed}.`;
       return changed === 0 ? slice : { ok: false, refusal: { ...slice.refusal, detail } };
     }
-    const { counts, skipped, isFull, next, pod } = slice.value;
+    const { counts, skipped, isFull, next } = sliceOf(slice.value);
     for (const state of itemStates) sum.counts[state] += counts[state];
     sum.skipped += skipped;
     sum.isFull ||= isFull;
@@ -130,7 +131,7 @@ async function runBulk(
     cursor = limit === 0 ? undefined : next;
     if (cursor !== undefined) await afterOtherRequests();
     if (cursor === undefined || signal.aborted || work.clocks().nowMs >= untilMs) {
-      return { ok: true, value: { ...sum, next: cursor, pod } };
+      return { ok: true, value: { ...sum, next: cursor, pod: slice.pod } };
     }
   }
 }
@@ -250,9 +251,10 @@ function pauseRoute(app: FastifyInstance, { node }: WorkContext, action: keyof t
         ...problemResponses("UNKNOWN_DEMAND", "QUEUE_AWAY"),
       },
     },
-    handler: async ({ params }, reply) => {
-      const result = await node.work.setPaused(params.demand, action === "pause");
-      return result.ok ? reply.send(result.value) : sendProblem(reply, result.refusal);
+    handler: async ({ params: { demand } }, reply) => {
+      const result = await node.work.call({ demand, case: "setPaused", value: action === "pause" });
+      if (!result.ok) return sendProblem(reply, result.refusal);
+      return reply.send({ hasChanged: result.value, pod: result.pod });
     },
   });
 }
@@ -292,7 +294,7 @@ function getBatchRoute(app: FastifyInstance, { node }: WorkContext): void {
     },
     handler: async ({ params: { demand, id } }, reply) => {
       const call = { $typeName: "spillway.app.v1.BatchCall", id, isSaved: false } as const;
-      const found = await node.work.batch(demand, call);
+      const found = await node.work.call({ demand, case: "batch", value: call });
       if (!found.ok) return sendProblem(reply, found.refusal);
       if (!found.value.isKnown) return sendProblem(reply, unknownBatch.refusal);
       // The cursor is as secret as a payload.
@@ -325,9 +327,11 @@ function liftHoldsRoute(app: FastifyInstance, { node }: WorkContext): void {
         ...problemResponses("UNKNOWN_DEMAND", "QUEUE_AWAY"),
       },
     },
-    handler: async ({ params, body }, reply) => {
-      const result = await node.work.liftHolds(params.demand, body.fairnessKey);
-      return result.ok ? reply.send(result.value) : sendProblem(reply, result.refusal);
+    handler: async ({ params: { demand }, body: { fairnessKey } }, reply) => {
+      const value = { $typeName: "spillway.queues.v1.LiftHoldsCall", fairnessKey } as const;
+      const result = await node.work.call({ demand, case: "liftHolds", value });
+      if (!result.ok) return sendProblem(reply, result.refusal);
+      return reply.send({ lifted: result.value, pod: result.pod });
     },
   });
 }

@@ -19,6 +19,7 @@ import {
 import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
 import { countsSchema, itemSchema, coveredPodSchema } from "./item-schemas.ts";
 import { filterFields, type FilterInput, parseFilter } from "./item-filter.ts";
+import { listCall } from "../../wire/call-messages.ts";
 
 const tag = { tags: ["Work, producer side"] } as const;
 const number = { type: "number" } as const;
@@ -317,13 +318,10 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
       const { limit = apiLimits.defaultPageItems, cursor } = request.query;
       const filter = parseFilter(request.query);
       if (!filter.ok) return sendProblem(reply, filter.refusal);
-      const found = await context.node.work.items(request.params.demand, {
-        limit,
-        filter: filter.value,
-        cursor,
-      });
+      const call = listCall(request.params.demand, { limit, filter: filter.value, cursor });
+      const found = await context.node.work.call(call);
       if (!found.ok) return sendProblem(reply, found.refusal);
-      const page = found.value;
+      const page = { ...found.value, pod: found.pod };
       const resultBytes = page.items.reduce((sum, item) => sum + listedBytes(item), 0);
       void reply.type(`${jsonMediaType}; charset=utf-8`);
       return sendWithinBudget(reply, context, resultBytes, (maxBytes) =>

@@ -72,8 +72,9 @@ function waitForOutcome(
   { node }: WorkContext,
   { socket }: FastifyRequest,
   { ticket, waitMs, waits }: { ticket: string; waitMs: number; waits: AbortController },
-): ReturnType<WorkContext["node"]["work"]["waitForItem"]> {
-  return longPoll(socket, node.work.waitForItem(ticket, waitMs, waits.signal), () => waits.abort());
+) {
+  const found = node.work.call({ case: "lookup", value: ticket, waitMs, signal: waits.signal });
+  return longPoll(socket, found, () => waits.abort());
 }
 
 /** If an add returns any other state, its idempotency key belongs to an item that has ended. */
@@ -202,7 +203,7 @@ function getItemRoute(app: FastifyInstance, context: WorkContext): void {
       if (!wait.ok) return sendProblem(reply, wait.refusal);
       const found =
         wait.value === undefined
-          ? await context.node.work.item(ticket)
+          ? await context.node.work.call({ case: "lookup", value: ticket })
           : await waitForOutcome(context, request, {
               ticket,
               waitMs: wait.value,
@@ -242,7 +243,8 @@ export function explainRoute(
       },
     },
     handler: async (request, reply) => {
-      const explained = await context.node.work.explain(request.params.ticket);
+      const { ticket } = request.params;
+      const explained = await context.node.work.call({ case: "explain", value: ticket });
       if (!explained.ok) return sendProblem(reply, explained.refusal);
       return reply.send(shown(explained.value, request));
     },
@@ -272,7 +274,8 @@ function cancelRoute(app: FastifyInstance, context: WorkContext): void {
       },
     },
     handler: async (request, reply) => {
-      const cancelled = await context.node.work.cancel(request.params.ticket);
+      const { ticket } = request.params;
+      const cancelled = await context.node.work.call({ case: "cancel", value: ticket });
       return cancelled.ok
         ? sendItem(context, request, reply, cancelled.value)
         : sendProblem(reply, cancelled.refusal);
@@ -309,7 +312,10 @@ function redriveRoute(app: FastifyInstance, context: WorkContext): void {
       },
     },
     handler: async (request, reply) => {
-      const redriven = await context.node.work.redrive(request.params.ticket, request.body.restart);
+      const redriven = await context.node.work.call({
+        case: request.body.restart === true ? "restart" : "redrive",
+        value: request.params.ticket,
+      });
       return redriven.ok
         ? sendItem(context, request, reply, redriven.value)
         : sendProblem(reply, redriven.refusal);

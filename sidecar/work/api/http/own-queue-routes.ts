@@ -11,7 +11,6 @@ import { sendWithinBudget } from "../../../http/server/program-budget.ts";
 import { notConfigured, type Result } from "../../../refusals/refusal.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
 import { maxKeyLength } from "../../../../runtime/pure/item-key.ts";
-import { batchLimits } from "../../core/batch-id.ts";
 import { maxExcerptBytes } from "../../core/limits.ts";
 import { historyLayout } from "../../items/queue-history.ts";
 import {
@@ -20,8 +19,9 @@ import {
   type OwnQueueService,
   type RowQuery,
 } from "../../service/own-queue-service.ts";
+import { filterFields } from "./item-filter.ts";
 import { payloadBytesOf } from "./item-json.ts";
-import { itemStateSchema, ticketSchema } from "./item-schemas.ts";
+import { ticketSchema } from "./item-schemas.ts";
 import type { WorkContext } from "./work-context.ts";
 
 export interface OwnQueuesContext extends WorkContext {
@@ -59,18 +59,11 @@ export function activityRoute(app: FastifyInstance, context: OwnQueuesContext): 
 
 /** Register these only where a token is required. */
 export function ownItemRoutes(app: FastifyInstance, context: OwnQueuesContext): void {
+  const { olderThan: _asText, ...filter } = filterFields;
   const querystring = closedObject({
     ...pageQuerySchema.properties,
     demand: nameSchema,
-    state: itemStateSchema,
-    // The empty string selects the items without a kind, or without a fairness key.
-    kind: { ...text, minLength: 0 },
-    fairnessKey: { ...text, minLength: 0 },
-    batch: { ...text, maxLength: batchLimits.idLength },
-    idempotencyKey: text,
-    uniqueKey: text,
-    orderingKey: text,
-    code: text,
+    ...filter,
     olderThanMs: { type: "integer", minimum: 0 },
     key: text,
     worker: text,

@@ -97,7 +97,7 @@ describe("the ops listener", () => {
       facts: { ticket: "bob" },
     } as const;
     const value = { state: "ready", nodeId: "web-0", reasons: [reason] } as const;
-    vi.spyOn(node.work, "explain").mockResolvedValue({ ok: true, value });
+    vi.spyOn(node, "explain").mockResolvedValue({ ok: true, value });
     expect((await call("/v1/items/t1/explain")).body).not.toContain("bob");
     expect((await call("/v1/items/t1/explain", withToken)).json()).toEqual(value);
   });

@@ -34,7 +34,7 @@ async function rig(more: object = {}, options: AddOptions = {}) {
     const worker = await cluster.start(`worker-${nodes.length}`, spec);
     nodes.push(worker);
     if (losesCredit) dropCredit(worker);
-    const work = createWorkService(worker.node);
+    const work = worker.work;
     const pull = async (left: number): Promise<void> => {
       const pulled = await work.pull("work", { max: Math.min(left, 4), waitMs: 5_000 });
       const items = pulled.ok ? pulled.value : [];

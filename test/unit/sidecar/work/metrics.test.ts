@@ -50,7 +50,7 @@ describe("metrics of a demand", () => {
   test("count the items of each kind, and each result once", async () => {
     const echo = [{ name: "echo" }];
     const { cluster, web, values } = await mirrored({ demands: echo, capabilities: echo });
-    await cluster.after(web.node.demands.add("echo", new Uint8Array(), { kind: "crop" }), 1_000);
+    await cluster.after(web.work.add("echo", new Uint8Array(), { kind: "crop" }), 1_000);
     const labels = 'demand="echo",kind="crop"';
     expect(await values("spillway_kind_items")).toContain(
       `spillway_kind_items{${labels},state="ready"} 1`,

@@ -267,7 +267,7 @@ describe("a node", () => {
     const item = await cluster.pull(provider, "echo");
     const reasons: string[] = [];
     provider.node.capabilities.onLeaseEnded(item.lease, (reason) => reasons.push(reason));
-    const cancelled = await cluster.after(producer.node.demands.cancel(ticket), 1_000);
+    const cancelled = await cluster.after(producer.work.cancel(ticket), 1_000);
     expect(cancelled.ok && cancelled.value.state).toBe("cancelled");
     await cluster.time.elapse(50);
     expect(reasons).toHaveLength(1);
@@ -281,7 +281,7 @@ describe("a node", () => {
     const ticket = await cluster.add(producer, "echo");
     const item = await cluster.pull(provider, "echo");
     const drained = Promise.all([producer.node.drain(), provider.node.drain()]);
-    const refused = await producer.node.demands.add("echo", new Uint8Array(), {});
+    const refused = await producer.work.add("echo", new Uint8Array(), {});
     expect(!refused.ok && refused.refusal.code).toBe("DRAINING");
     await cluster.after(
       provider.node.capabilities.settle(item.lease, { kind: "complete", result }),

@@ -1,17 +1,12 @@
 import { expect, test } from "vitest";
 import { cursorAfter } from "../../../../sidecar/work/service/item-pages.ts";
-import { createWorkService } from "../../../../sidecar/work/node.ts";
-import { type ClusterNode, NodeCluster } from "../../../support/node-cluster.ts";
-
-function workOf({ node }: ClusterNode) {
-  return createWorkService(node);
-}
+import { NodeCluster } from "../../../support/node-cluster.ts";
 
 test("a contract is resolved once, for the node and its API, over all configurations", async () => {
   const cluster = new NodeCluster();
   const spec = { demands: [{ name: "ask" }], capabilities: [{ name: "answer" }] };
   const started = await cluster.start("node", spec);
-  const work = workOf(started);
+  const { work } = started;
   const contract = work.contractOf("demand", "ask");
   expect(contract?.request.typeName).toBe("echo.v1.Ask");
   expect(contract).toBe(started.node.demands.hosts.get("ask")?.contract.resolved);
@@ -24,7 +19,7 @@ test("a contract is resolved once, for the node and its API, over all configurat
 test("items are listed from the queue, page after page, and a foreign cursor is refused", async () => {
   const cluster = new NodeCluster();
   const started = await cluster.start("node", { demands: [{ name: "ask" }, { name: "more" }] });
-  const work = workOf(started);
+  const { work } = started;
   const tickets: string[] = [];
   for (const demand of ["ask", "more", "ask", "ask"]) {
     const ticket = await cluster.add(started, demand);
@@ -37,9 +32,10 @@ test("items are listed from the queue, page after page, and a foreign cursor is 
   const [cursor] = first.ok ? first.value.items.slice(1).map(cursorAfter) : [];
   const last = await work.items("ask", { filter: {}, limit: 2, cursor });
   expect(last).toMatchObject({ value: { more: false, items: [{ ticket: tickets[2] }] } });
-  expect(await work.items("ask", { filter: { state: "dead" }, limit: 2 })).toEqual({
+  expect(await work.items("ask", { filter: { state: "dead" }, limit: 2 })).toMatchObject({
     ok: true,
-    value: { items: [], more: false, pod: "node" },
+    value: { items: [], more: false },
+    pod: "node",
   });
   expect(await work.items("nothing", { filter: {}, limit: 2 })).toMatchObject({
     refusal: { code: "UNKNOWN_DEMAND" },
@@ -52,7 +48,7 @@ test("items are listed from the queue, page after page, and a foreign cursor is 
 test("dead items are read with their request and errors, and redriven by ticket", async () => {
   const cluster = new NodeCluster();
   const spec = { demands: [{ name: "ask" }], capabilities: [{ name: "answer" }] };
-  const work = workOf(await cluster.start("node", spec));
+  const { work } = await cluster.start("node", spec);
   const other = await cluster.start("other", { demands: [{ name: "ask" }] });
   const request = new Uint8Array();
   const added = await work.add("ask", request, {});
@@ -84,7 +80,8 @@ test("dead items are read with their request and errors, and redriven by ticket"
   });
   expect(await work.bulk("ask", query)).toMatchObject({
     ok: true,
-    value: { counts: { dead: 1 }, pod: "node" },
+    value: { counts: { dead: 1 } },
+    pod: "node",
   });
   expect(await work.redrive(ticket)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
   expect(await work.bulk("nothing", query)).toMatchObject({
@@ -96,7 +93,7 @@ test("a running lease has the checkpoint of its delivery, and then the one that 
   const cluster = new NodeCluster();
   const echo = [{ name: "echo" }];
   const started = await cluster.start("node", { demands: echo, capabilities: echo });
-  const work = workOf(started);
+  const { work } = started;
   await cluster.add(started, "echo");
   let saved: Uint8Array | undefined;
   for (const checkpoint of [Uint8Array.of(1), Uint8Array.of(2)]) {

@@ -86,11 +86,11 @@ async function lonePrimary() {
   };
   const log = openLog(temporaryFolder(), 76 * mebibyte);
   await start("queue-0", openLog(temporaryFolder()));
-  const { node } = await start("queue-1", log);
+  const { work } = await start("queue-1", log);
   /** The disk takes real time. @returns the code of the refusal, or the item's state. */
   const add = async (sizeBytes: number): Promise<string> => {
     let reply: string | undefined;
-    void node.demands.add("echo", new Uint8Array(sizeBytes), {}).then((it) => {
+    void work.add("echo", new Uint8Array(sizeBytes), {}).then((it) => {
       reply = it.ok ? it.value.state : it.refusal.code;
     });
     return await eventually(() => cluster.time.elapse(1).then(() => reply), { intervalMs: 2 });

@@ -8,7 +8,7 @@ async function busy() {
     demands: [{ name: "echo" }],
     capabilities: [{ name: "echo", concurrency: 1 }],
   });
-  const { capabilities, demands } = both.node;
+  const { capabilities } = both.node;
   const first = await cluster.add(both, "echo");
   const second = await cluster.add(both, "echo");
   const opened = capabilities.openPresence("echo");
@@ -17,13 +17,13 @@ async function busy() {
   const item = await cluster.pull(both, "echo", presence);
   expect(item.ticket).toBe(first);
   const pull = () => capabilities.pull("echo", { max: 1, waitMs: 30_000, presence });
-  return { cluster, both, capabilities, demands, item, second, pull };
+  return { cluster, both, capabilities, work: both.work, item, second, pull };
 }
 
 describe("the slot of a cancelled item", () => {
   test("stays occupied until the application releases the item", async () => {
-    const { cluster, capabilities, demands, item, second, pull } = await busy();
-    await cluster.after(demands.cancel(item.ticket), 1_000);
+    const { cluster, capabilities, work, item, second, pull } = await busy();
+    await cluster.after(work.cancel(item.ticket), 1_000);
     const pulled = pull();
     await cluster.time.elapse(1_000);
     expect(capabilities.capabilities()).toMatchObject([{ running: 1, slots: 1 }]);
@@ -34,8 +34,8 @@ describe("the slot of a cancelled item", () => {
   });
 
   test("is not freed by a heartbeat, which reports the cancellation", async () => {
-    const { cluster, capabilities, demands, item } = await busy();
-    await cluster.after(demands.cancel(item.ticket), 1_000);
+    const { cluster, capabilities, work, item } = await busy();
+    await cluster.after(work.cancel(item.ticket), 1_000);
     const beat = await cluster.after(capabilities.settle(item.lease, { kind: "heartbeat" }), 100);
     expect(beat).toMatchObject({ ok: true, value: { cancelled: true } });
     expect(capabilities.capabilities()).toMatchObject([{ running: 1 }]);

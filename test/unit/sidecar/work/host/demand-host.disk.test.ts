@@ -31,8 +31,7 @@ async function podWith(more: object = {}, spec: ClusterNodeSpec = {}) {
     web: await start(first),
     add: (options?: AddOptions): Promise<string> =>
       cluster.after(cluster.add(pod.web, "echo", options), 100),
-    cancel: (ticket: string): Promise<unknown> =>
-      cluster.after(pod.web.node.demands.cancel(ticket), 100),
+    cancel: (ticket: string): Promise<unknown> => cluster.after(pod.web.work.cancel(ticket), 100),
     /** The state of an item, or the code of the refusal. */
     lookUp(this: void, ticket: string): string {
       const found = pod.web.node.demands.item(ticket);
@@ -210,7 +209,7 @@ describe("at a planned stop", () => {
   test("an add that waits for the disk learns that its item may exist", async () => {
     const { cluster, web, disk } = await podWith({}, { isPersistent: true });
     disk.beforeWrite = () => Promise.withResolvers<void>().promise;
-    const added = web.node.demands.add("echo", new Uint8Array(), {});
+    const added = web.work.add("echo", new Uint8Array(), {});
     await cluster.time.elapse(10);
     web.node.close("the sidecar ends");
     expect(await added).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
@@ -234,10 +233,10 @@ async function onSmallVolume() {
   onTestFinished(() => log.close());
   const cluster = new NodeCluster();
   const demands = [{ name: "echo", durability: "disk" as const }];
-  const { node } = await cluster.start("producer", { demands, openStore: () => log });
+  const { work } = await cluster.start("producer", { demands, openStore: () => log });
   const request = new Uint8Array(mebibyte);
   return (key: string, signal?: AbortSignal, bytes = request) =>
-    node.demands.add("echo", bytes, { idempotencyKey: key }, signal);
+    work.add("echo", bytes, { idempotencyKey: key }, signal);
 }
 
 test("repeated adds of one item do not use up the disk quota", async () => {

@@ -27,7 +27,7 @@ async function rig(open: number) {
     expect(demands.hosts.get("other")?.report().counts.ready).toBe(open);
     return demands.hosts.get("echo")?.report();
   };
-  const add = () => cluster.after(demands.add("other", new Uint8Array(2 * mib), {}), 1_000);
+  const add = () => cluster.after(web.work.add("other", new Uint8Array(2 * mib), {}), 1_000);
   return { look, add };
 }
 

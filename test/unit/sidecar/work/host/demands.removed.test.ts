@@ -91,11 +91,11 @@ describe("a removed demand", () => {
     const { cluster, producer } = await pair();
     const ticket = await cluster.add(producer, "echo");
     producer.configure(absent);
-    const refused = await producer.node.demands.add("echo", new Uint8Array(), {});
+    const refused = await producer.work.add("echo", new Uint8Array(), {});
     expect(refused).toMatchObject({
       refusal: { code: "UNKNOWN_DEMAND", detail: expect.stringContaining("was removed") },
     });
-    const cancelled = await producer.node.demands.cancel(ticket);
+    const cancelled = await producer.work.cancel(ticket);
     expect(cancelled).toMatchObject({ value: { state: "cancelled" } });
   });
 
@@ -147,7 +147,7 @@ describe("a removed demand", () => {
     const { cluster, producer } = await pair(more);
     if (more.endsRemoved === true) await cluster.add(producer, "echo");
     let ends = 0;
-    producer.node.demands.subscribeOutcomes("echo", { onEnd: () => (ends += 1) }, () => undefined);
+    producer.work.subscribeOutcomes("echo", { onEnd: () => (ends += 1) }, () => undefined);
     producer.configure(absent);
     expect(producer.node.demands.demands()).toEqual([]);
     expect(ends).toBe(1);

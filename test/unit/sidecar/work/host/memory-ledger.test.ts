@@ -113,7 +113,7 @@ describe("the Demands of a sidecar", () => {
     const demands = [{ name: "other", response: "echo.v1.Ask" }, { name: "echo" }];
     const web = await cluster.start("web-0", { demands, capabilities: [{ name: "echo" }] });
     const add = (demand: string, sizeBytes = mib) =>
-      cluster.after(web.node.demands.add(demand, new Uint8Array(sizeBytes), {}), 1_000);
+      cluster.after(web.work.add(demand, new Uint8Array(sizeBytes), {}), 1_000);
     const error = { code: "NO", message: "", retryable: false, details: "" };
     const addDead = async (count: number): Promise<void> => {
       for (let done = 0; done < count; done++) {

@@ -67,7 +67,7 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
     const unread: ItemInfo[] = [];
     // A result that two readers wait for counts once.
     for (let count = 0; count < 2; count++) {
-      demands.subscribeOutcomes("echo", {}, ({ item }) => {
+      demands.hosts.get("echo")?.outcomes.subscribe({}, ({ item }) => {
         unread.push(item);
         demands.countReader(item, 1);
       });

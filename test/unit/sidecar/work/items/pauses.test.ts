@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { FailingOver } from "../../../../support/queue-steps.ts";
 
 const setPaused = ({ rig }: FailingOver, isPaused: boolean) =>
-  rig.call({ type: "setPaused", isPaused });
+  rig.call({ type: "admin", request: { case: "setPaused", value: isPaused } });
 const reportOf = ({ rig }: FailingOver) => rig.queue.report(rig.nowMs);
 
 test("a pause stops grants, changes no item, and says whether it has changed anything", () => {
@@ -11,7 +11,7 @@ test("a pause stops grants, changes no item, and says whether it has changed any
   rig.add();
   queue.take();
   const changes = [setPaused(queue, true), setPaused(queue, true)];
-  expect(changes).toMatchObject([{ hasChanged: true }, { hasChanged: false }]);
+  expect(changes).toMatchObject([{ response: { value: true } }, { response: { value: false } }]);
   expect(worker.complete().state).toBe("done");
   const waiting = rig.add();
   worker.credit(1);
@@ -19,7 +19,7 @@ test("a pause stops grants, changes no item, and says whether it has changed any
     code: "PAUSED",
     by: "call",
   });
-  expect(setPaused(queue, false)).toMatchObject({ hasChanged: true });
+  expect(setPaused(queue, false)).toMatchObject({ response: { value: true } });
   expect(rig.item(waiting).state).toBe("leased");
 });
 
@@ -28,7 +28,7 @@ test("a pause and its time survive lift-holds and a failover, and so does its en
   queue.rig.add();
   setPaused(queue, true);
   const pauses = [{ by: "call", since: new Date(queue.rig.nowMs).toISOString() }];
-  queue.rig.call({ type: "liftHolds", fairnessKey: undefined });
+  queue.rig.liftHolds();
   queue.rig.elapse(5_000);
   queue.failOver();
   expect(reportOf(queue)).toMatchObject({ paused: true, pauses });

@@ -117,7 +117,7 @@ test.each([
   const { rig, worker, take, run } = queue();
   const lease = take();
   worker.fail(lease, { holdKeyMs: hourMs, delayMs });
-  rig.handle({ type: "liftHolds", call: 0, fairnessKey: undefined });
+  rig.liftHolds();
   expect(run()).toHaveLength(retries);
   expect(take().sequence).toBe(lease.sequence);
 });
@@ -129,8 +129,8 @@ test("the hold of one key can be lifted, or all holds", () => {
     worker.fail(take(), { holdKeyMs: hourMs });
   }
   const steps = ["unknown", "a", "", undefined].map((fairnessKey) => {
-    const [effect] = rig.handle({ type: "liftHolds", call: 0, fairnessKey });
-    return [effect, rig.queue.report(rig.nowMs).limited?.items ?? 0];
+    const reply = rig.liftHolds(fairnessKey);
+    return [reply, rig.queue.report(rig.nowMs).limited?.items ?? 0];
   });
   const expected = [
     [0, 4],
@@ -138,5 +138,5 @@ test("the hold of one key can be lifted, or all holds", () => {
     [1, 2],
     [2, 0],
   ];
-  expect(steps).toMatchObject(expected.map(([count, held]) => [{ reply: { count } }, held]));
+  expect(steps).toMatchObject(expected.map(([value, held]) => [{ response: { value } }, held]));
 });

@@ -2,7 +2,6 @@
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
-import { createWorkService } from "../../../../../sidecar/work/node.ts";
 import type { Settlement } from "../../../../../sidecar/work/service/work-service.ts";
 import { MemoryDisk } from "../../../../support/memory-disk.ts";
 import { NodeCluster } from "../../../../support/node-cluster.ts";
@@ -33,7 +32,7 @@ describe.each(["backup", "forwarder"] as const)("at the %s", (role) => {
       { kind: "own", state: "ready" },
     ]);
     const resumed = await pods.value(pod.work.setPaused("echo", false));
-    expect([paused, resumed]).toEqual([{ hasChanged: true }, { hasChanged: true }]);
+    expect([paused, resumed]).toEqual([true, true]);
   });
 });
 
@@ -90,14 +89,14 @@ test("a queue on a disk keeps a checkpoint and a pause, and refuses a batch", as
   const { lease } = await cluster.pull(worker, "echo");
   await at(worker.node.capabilities.settle(lease, { kind: "save", checkpoint }));
   await at(worker.node.capabilities.settle(lease, { kind: "release", reason: "" }));
-  await at(first.node.demands.setPaused("echo", true));
+  await at(first.work.setPaused("echo", true));
   const left = disk.copy();
   await first.kill();
   cluster.network.heal("web", "worker");
-  const work = createWorkService((await start(left)).node);
+  const work = (await start(left)).work;
   await cluster.time.elapse(10);
   const resumed = await at(work.setPaused("echo", false));
-  expect(resumed).toEqual({ ok: true, value: { hasChanged: true, pod: "web" } });
+  expect(resumed).toMatchObject({ value: true, pod: "web" });
   expect([...((await cluster.pull(worker, "echo")).checkpoint ?? [])]).toEqual([7]);
   const refusal = { code: "INVALID_ARGUMENT" };
   expect(await at(work.batch("echo", page))).toMatchObject({ refusal });

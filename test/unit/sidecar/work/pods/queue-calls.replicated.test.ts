@@ -69,7 +69,7 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
     expect(await pods.value(pod.work.redrive(tickets[0] ?? ""))).toMatchObject({ state: "ready" });
     const all = pod.work.bulk("echo", { action: "redrive", filter: { state: "delayed" } });
     expect(await pods.value(all)).toMatchObject({ counts: { delayed: 1 } });
-    expect(await pods.value(pod.work.liftHolds("echo", ""))).toEqual({ lifted: 1 });
+    expect(await pods.value(pod.work.liftHolds("echo", ""))).toBe(1);
     await pods.kill(pods.role("primary"));
     const done = [await pods.work(), await pods.work(), await pods.work()];
     expect(done.sort()).toEqual(tickets.sort());
@@ -124,7 +124,7 @@ test("pages list each item once, whichever pod serves each page", async () => {
     const page: ItemsPage = await pods.value(work.items("echo", { filter: {}, limit: 2, cursor }));
     cursor = page.items.map(cursorAfter).at(-1);
     listed.push(...page.items.map(({ ticket }) => ticket));
-    expect([page.more, page.pod]).toEqual([listed.length < 6, undefined]);
+    expect(page.more).toBe(listed.length < 6);
   }
   expect(listed.toSorted()).toEqual(tickets.toSorted());
 });

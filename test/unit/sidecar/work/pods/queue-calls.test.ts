@@ -1,15 +1,11 @@
 /** Calls with the ticket of a group of one. */
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test, vi } from "vitest";
-import {
-  ItemInfoSchema,
-  ItemOperation,
-} from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { ItemInfoSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { silentLogger } from "../../../../../runtime/index.ts";
 import type { Result } from "../../../../../sidecar/refusals/refusal.ts";
 import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
 import { encodeResponse, decodeRequest } from "../../../../../sidecar/work/wire/queue-messages.ts";
-import { createWorkService } from "../../../../../sidecar/work/node.ts";
 import { QueueClient, queuesService } from "../../../../../sidecar/work/pods/queue-client.ts";
 import { MemoryDisk } from "../../../../support/memory-disk.ts";
 import { type ClusterNode, introducePeers, NodeCluster } from "../../../../support/node-cluster.ts";
@@ -17,8 +13,6 @@ import { type ClusterNode, introducePeers, NodeCluster } from "../../../../suppo
 const demands = [{ name: "echo", durability: "memory" as const }];
 const capabilities = [{ name: "echo" }];
 const result = new Uint8Array([0x10, 0x05]);
-
-const workOf = ({ node }: ClusterNode) => createWorkService(node);
 
 /** Two pods of one Demand that know each other, with a worker; one has an item. */
 async function twoPods() {
@@ -37,7 +31,7 @@ async function twoPods() {
 describe("an item of another pod of the Demand", () => {
   test("is found by its ticket, waited for, and its result read", async () => {
     const { cluster, second, worker, ticket, at } = await twoPods();
-    const work = workOf(second);
+    const work = second.work;
     const shown = { ticket, demand: "echo", state: "ready", acquired: 0, failed: 0 };
     expect(await at(work.item(ticket))).toMatchObject({ ok: true, value: shown });
     const waiting = work.waitForItem(ticket, 60_000);
@@ -51,9 +45,9 @@ describe("an item of another pod of the Demand", () => {
 
   test("is explained, cancelled, and redriven when it is dead", async () => {
     const { cluster, first, second, worker, ticket, at } = await twoPods();
-    const work = workOf(second);
+    const work = second.work;
     const explained = await at(work.explain(ticket));
-    expect(explained).toEqual(await first.node.demands.explain(ticket));
+    expect(explained).toEqual(await first.work.explain(ticket));
     const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
     const item = await cluster.pull(worker, "echo");
     await at(worker.node.capabilities.settle(item.lease, { kind: "reject", error }));
@@ -65,7 +59,7 @@ describe("an item of another pod of the Demand", () => {
 
   test("can be looked up while over a thousand waits for another item are open", async () => {
     const { cluster, first, second, ticket, at } = await twoPods();
-    const work = workOf(second);
+    const work = second.work;
     const others = await cluster.add(first, "echo");
     const waits = Array.from({ length: 1_100 }, () => work.waitForItem(ticket, 30_000));
     await cluster.time.elapse(5_000);
@@ -77,7 +71,7 @@ describe("an item of another pod of the Demand", () => {
 
   test("can be looked up during a wait for another item, also after a reconnect", async () => {
     const { cluster, first, second, ticket, at } = await twoPods();
-    const work = workOf(second);
+    const work = second.work;
     const others = await cluster.add(first, "echo");
     const waiting = work.waitForItem(ticket, 60_000);
     await cluster.time.elapse(1_000);
@@ -90,7 +84,7 @@ describe("an item of another pod of the Demand", () => {
 
   test("is reported lost only if its issuer says so", async () => {
     const { cluster, first, second, ticket, at } = await twoPods();
-    const work = workOf(second);
+    const work = second.work;
     await first.kill();
     // It is known still, and does not answer.
     expect(await at(work.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
@@ -102,7 +96,7 @@ describe("an item of another pod of the Demand", () => {
 
   test("gets QUEUE_AWAY at a new pod that does not know the other pods yet", async () => {
     const { cluster, ticket, at } = await twoPods();
-    const work = workOf(await cluster.start("web-2", { demands }));
+    const { work } = await cluster.start("web-2", { demands });
     expect(await at(work.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
   });
 
@@ -114,7 +108,7 @@ describe("an item of another pod of the Demand", () => {
       peers: ["web-0"],
     });
     await cluster.time.elapse(10_000);
-    const work = workOf(stranger);
+    const work = stranger.work;
     expect(await at(work.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
     introducePeers(first, stranger);
     expect(await at(work.item(ticket))).toMatchObject({ value: { state: "ready" } });
@@ -130,7 +124,7 @@ describe("an item of another pod of the Demand", () => {
     });
     await cluster.time.elapse(10_000);
     const ticket = await cluster.add(first, "echo");
-    const asked = cluster.after(workOf(stranger).item(ticket), 20_000);
+    const asked = cluster.after(stranger.work.item(ticket), 20_000);
     expect(await asked).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
   });
 
@@ -142,7 +136,7 @@ describe("an item of another pod of the Demand", () => {
     await cluster.time.elapse(1_000);
     introducePeers(first, second);
     await cluster.time.elapse(1_000);
-    const work = workOf(second);
+    const work = second.work;
     const tickets = [await cluster.add(first, "echo"), await cluster.add(first, "secret")];
     const found = tickets.map((ticket) => cluster.after(work.item(ticket), 20_000));
     expect(await Promise.all(found)).toMatchObject([{ ok: true }, { ok: false }]);
@@ -162,7 +156,7 @@ describe("an item of another pod of the Demand", () => {
       },
       onLost: () => undefined,
     }));
-    const waiting = workOf(second).waitForItem(ticket, 5_000);
+    const waiting = second.work.waitForItem(ticket, 5_000);
     expect(await cluster.after(waiting, 6_000)).toMatchObject({ value: { state: "ready" } });
     expect(asked).toBeGreaterThan(1);
     expect(asked).toBeLessThan(55);
@@ -170,7 +164,7 @@ describe("an item of another pod of the Demand", () => {
 
   test("is found by every call of a burst", async () => {
     const { cluster, second, ticket } = await twoPods();
-    const burst = Array.from({ length: 2_500 }, () => workOf(second).item(ticket));
+    const burst = Array.from({ length: 2_500 }, () => second.work.item(ticket));
     const found = await cluster.after(Promise.all(burst), 20_000);
     expect(found.filter(({ ok }) => !ok)).toEqual([]);
   });
@@ -182,7 +176,7 @@ describe("an item of another pod of the Demand", () => {
     introducePeers(first, second, away);
     await away.kill();
     await cluster.time.elapse(10_000);
-    const work = workOf(second);
+    const work = second.work;
     const givers = ["nobody", "web-2"].map(
       (nodeId) => new Tickets({ nodeId, incarnation: 1 }, new Uint8Array(16), "echo"),
     );
@@ -204,15 +198,15 @@ describe("an item of another pod of the Demand", () => {
         channels: worker.node.neighbourhood.channels,
       },
     );
-    const value = { ticket, operation: ItemOperation.GET };
-    expect(await cluster.after(calls.request({ case: "item", value }), 5_000)).toBeUndefined();
+    const call = { case: "lookup", value: ticket } as const;
+    expect(await cluster.after(calls.request(call), 5_000)).toBeUndefined();
     calls.close();
   });
 });
 
 /** The state of an item, or the code of the refusal. */
 async function lookUp(cluster: NodeCluster, pod: ClusterNode, ticket: string): Promise<string> {
-  const found = await cluster.after(workOf(pod).item(ticket), 20_000);
+  const found = await cluster.after(pod.work.item(ticket), 20_000);
   return found.ok ? found.value.state : found.refusal.code;
 }
 
@@ -237,7 +231,7 @@ describe.each(["is still listed", "is no longer listed"])(
       const { cluster, first, second, ticket, at } = await twoPods();
       await first.kill();
       if (how === "is no longer listed") introducePeers(second);
-      const wait = (waitMs: number) => workOf(second).waitForItem(ticket, waitMs);
+      const wait = (waitMs: number) => second.work.waitForItem(ticket, waitMs);
       const away = { code: "QUEUE_AWAY", detail: expect.stringContaining("web-0") };
       const retry = { ...away, retryAfterMs: expect.any(Number) };
       expect(await cluster.after(wait(45_000), 55_000)).toEqual({ ok: false, refusal: retry });
@@ -248,7 +242,7 @@ describe.each(["is still listed", "is no longer listed"])(
 
 test("the minute begins again when the issuer has responded", async () => {
   const { cluster, second, ticket } = await twoPods();
-  const waiting = workOf(second).waitForItem(ticket, 200_000);
+  const waiting = second.work.waitForItem(ticket, 200_000);
   for (let outages = 0; outages < 2; outages++) {
     cluster.network.halfOpen("web-0", "web-1");
     await cluster.time.elapse(40_000);
@@ -271,7 +265,7 @@ test("with Disk, a ticket reaches the pod that has its issuer's disk, and no oth
   ];
   const add = () => cluster.after(cluster.add(issuer, "echo"), 100);
   const tickets = [await add(), await add()];
-  await cluster.after(workOf(issuer).cancel(tickets[1] ?? ""), 100);
+  await cluster.after(issuer.work.cancel(tickets[1] ?? ""), 100);
   await issuer.kill();
   const lookUpAll = (pod: ClusterNode) =>
     Promise.all(tickets.map((it) => lookUp(cluster, pod, it)));
@@ -294,16 +288,18 @@ test("lists, redrives and discards cover one pod, and name it", async () => {
   const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
   const { lease } = await cluster.pull(worker, "echo");
   await at(worker.node.capabilities.settle(lease, { kind: "reject", error }));
-  const list = (pod: ClusterNode) => at(workOf(pod).items("echo", { filter: {}, limit: 9 }));
+  const list = (pod: ClusterNode) => at(pod.work.items("echo", { filter: {}, limit: 9 }));
   const change = (pod: ClusterNode, action: "redrive" | "discard") =>
-    at(workOf(pod).bulk("echo", { action, filter: {}, all: true }));
-  expect(await list(second)).toMatchObject({ value: { items: [], pod: "web-1" } });
+    at(pod.work.bulk("echo", { action, filter: {}, all: true }));
+  expect(await list(second)).toMatchObject({ value: { items: [] }, pod: "web-1" });
   expect(await change(second, "discard")).toMatchObject({
-    value: { counts: { dead: 0 }, pod: "web-1" },
+    value: { counts: { dead: 0 } },
+    pod: "web-1",
   });
-  expect(await list(first)).toMatchObject({ value: { items: [{ ticket }], pod: "web-0" } });
+  expect(await list(first)).toMatchObject({ value: { items: [{ ticket }] }, pod: "web-0" });
   expect(await change(first, "redrive")).toMatchObject({
-    value: { counts: { dead: 1 }, pod: "web-0" },
+    value: { counts: { dead: 1 } },
+    pod: "web-0",
   });
 });
 
@@ -323,13 +319,13 @@ describe("large results", () => {
 
   test("shorten a page, but it has at least one item", async () => {
     const { first, at } = await withResults(2);
-    const page = await at(workOf(first).items("echo", { filter: { state: "done" }, limit: 100 }));
+    const page = await at(first.work.items("echo", { filter: { state: "done" }, limit: 100 }));
     expect(page.ok && [page.value.items.length, page.value.more]).toEqual([1, true]);
   });
 
   test("reach every call of a burst from another pod", async () => {
     const { second, ticket, at } = await withResults(1);
-    const burst = Array.from({ length: 30 }, () => workOf(second).item(ticket));
+    const burst = Array.from({ length: 30 }, () => second.work.item(ticket));
     for (const call of burst) expect((await at(call)).ok).toBe(true);
   });
 });

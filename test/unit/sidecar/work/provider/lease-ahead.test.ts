@@ -1,6 +1,5 @@
 /** Complete nodes on fake time: a queue with a backlog, and workers with one slot. */
 import { expect, test } from "vitest";
-import { createWorkService } from "../../../../../sidecar/work/node.ts";
 import { NodeCluster } from "../../../../support/node-cluster.ts";
 
 const complete = { kind: "complete", result: new Uint8Array() } as const;
@@ -20,7 +19,7 @@ async function rig(count: number, more: object = {}) {
   /** Its program always pulls for more than its slot. @param runMs of its nth item. */
   const startWorker = async (worker: string, runMs: (nth: number) => number, holdsAt = NaN) => {
     const spec = { capabilities: [{ name: "work", concurrency: 1 }], peers: ["queue"] };
-    const work = createWorkService((await cluster.start(worker, spec)).node);
+    const work = (await cluster.start(worker, spec)).work;
     let [nth, running] = [0, 0];
     const pull = async (): Promise<void> => {
       const pulled = await work.pull("work", { max: 10, waitMs: 60_000 });
@@ -40,7 +39,7 @@ async function rig(count: number, more: object = {}) {
     void pull();
   };
   const spanMs = (): number => (starts.at(-1)?.atMs ?? NaN) - (starts[0]?.atMs ?? NaN);
-  const items = () => Promise.all(tickets.map((it) => createWorkService(queue.node).item(it)));
+  const items = () => Promise.all(tickets.map((it) => queue.work.item(it)));
   return { time, starts, seen, startWorker, spanMs, items };
 }
 

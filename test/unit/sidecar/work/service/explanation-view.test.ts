@@ -20,8 +20,8 @@ async function producing() {
   return { cluster, producer };
 }
 
-async function explain({ node }: ClusterNode, ticket: string): Promise<ExplanationView> {
-  const explained = await node.demands.explain(ticket);
+async function explain({ work }: ClusterNode, ticket: string): Promise<ExplanationView> {
+  const explained = await work.explain(ticket);
   if (!explained.ok) throw new Error(explained.refusal.detail);
   return explained.value;
 }
@@ -159,7 +159,7 @@ describe("an explanation", () => {
     expect(await sentences(producer, ticket)).toEqual([
       expect.stringMatching(/provider provider .* 20\S+Z$/),
     ]);
-    await cluster.after(producer.node.demands.cancel(ticket), 1_000);
+    await cluster.after(producer.work.cancel(ticket), 1_000);
     expect(await sentences(producer, ticket)).toEqual([
       expect.stringMatching(/^ended as cancelled: CANCELLED: ./),
     ]);
@@ -169,10 +169,10 @@ describe("an explanation", () => {
     const { cluster, producer } = await producing();
     const other = await cluster.start("other", { demands: [demand] });
     const ticket = await cluster.add(other, "echo");
-    expect(await producer.node.demands.explain(ticket)).toMatchObject({
-      refusal: { code: "QUEUE_LOST" },
+    expect(await producer.work.explain(ticket)).toMatchObject({
+      refusal: { code: "QUEUE_AWAY" },
     });
-    expect(await producer.node.demands.explain("nonsense")).toMatchObject({
+    expect(await producer.work.explain("nonsense")).toMatchObject({
       refusal: { code: "UNKNOWN_TICKET" },
     });
   });

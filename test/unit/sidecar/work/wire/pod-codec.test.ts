@@ -75,7 +75,7 @@ function useQueue(rig: PodsRig): void {
     rig.give(
       rig.term.primary.nodeId,
       { type: "batch", call: 900, batch, contractTag: 0 },
-      { type: "setPaused", call: 901, isPaused: next === "ended" },
+      { type: "admin", call: 901, request: { case: "setPaused", value: next === "ended" } },
     );
     rig.add("b", keys);
     rig.wait(1_000);

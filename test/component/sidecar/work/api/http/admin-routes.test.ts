@@ -78,7 +78,7 @@ describe("a call that changes items by a filter", () => {
     const filter = { state: "dead", kind: "", batch: "b", fairnessKey: "k", tickets: ["t9"] };
     await post(fixture, "redrive", { ...filter, code: "BAD", olderThan: "1h", restart: true });
     const whole = { ...filter, code: "BAD", olderThanMs: 3_600_000 };
-    expect(fixture.node.bulks).toEqual([{ action: "redrive", filter: whole, restart: true }]);
+    expect(fixture.node.bulks).toMatchObject([{ action: "redrive", filter: whole, restart: true }]);
   });
 
   test.each([

@@ -25,7 +25,7 @@ const small = (length: number): number[] => Array.from({ length }, () => 1);
 /** Three pods of a replicated queue, with the API at the forwarder. Only `run` lets them work. */
 async function rig(queue: object = {}) {
   const pods = await ReplicatedPods.start(3, { queue });
-  const [primary, { work }] = [pods.role("primary").node.demands, pods.role("forwarder")];
+  const [primary, { work }] = [pods.role("primary"), pods.role("forwarder")];
   const signals: (AbortSignal | undefined)[] = [];
   const add: typeof work.add = (...args) => {
     signals.push(args[3]);
@@ -37,8 +37,9 @@ async function rig(queue: object = {}) {
   onTestFinished(() => server.close(0));
   const run = (): Promise<void> => pods.cluster.time.elapse(100);
   const queued = async () => {
-    const page = await primary.items("echo", { filter: { state: "ready" }, limit: 1_000 });
-    return page.ok ? page.value.items : [];
+    const store = primary.node.demands.hosts.get("echo")?.store;
+    const page = await store?.list({ state: "ready" }, { limit: 1_000, after: 0 });
+    return page?.ok ? page.value.items : [];
   };
   return {
     ...{ app: server.app, timers, signals, run, queued },
@@ -51,7 +52,7 @@ async function rig(queue: object = {}) {
       return response;
     },
     async cancelOldest(): Promise<void> {
-      void queued().then(([first]) => primary.cancel(first?.ticket ?? ""));
+      void queued().then(([first]) => primary.work.cancel(first?.ticket ?? ""));
       await run();
     },
   };

@@ -176,7 +176,7 @@ describe("without a token", () => {
     const call = { method: "GET", path: `/v1/items/${ready}/explain`, timeoutMs: 0 } as const;
     const explained = await endpointOf(cluster, web, false).request(call);
     const found = web.node.demands.item(ready);
-    const json = found.ok && encodeItemJson(found.value, createWorkService(web.node)).toString();
+    const json = found.ok && encodeItemJson(found.value, web.work).toString();
     expect(json).toContain("not a question");
     expect(JSON.stringify([explained, json, found.ok && found.value.outcome])).not.toContain(
       "top-",
@@ -185,7 +185,7 @@ describe("without a token", () => {
 
   test("an add that waits for its outcome returns the item without its attempts", async () => {
     const { cluster, web, ops, settle, ready } = await rig();
-    await web.node.demands.cancel(ready);
+    await web.work.cancel(ready);
     const call = { method: "POST", path: "/v1/demands/echo/items", timeoutMs: 0 } as const;
     const sent = ops.request({ ...call, body: "{}", headers: { prefer: "wait=60" } });
     await eventually(async () => {
@@ -266,7 +266,7 @@ describe("with a token", () => {
     expect(await valueOf(fetchPayloads(ops, invalid))).toEqual({
       request: { encoding: "base64", text: "/".repeat(1_048_576), isTruncated: true },
     });
-    await web.node.demands.cancel(invalid);
+    await web.work.cancel(invalid);
     expect((await valueOf(fetchPayloads(ops, invalid))).request?.isTruncated).toBe(true);
   });
 
@@ -315,7 +315,7 @@ describe("with a token", () => {
 
 test("any pod names the pod that has an item, and shows its attempts to the application", async () => {
   const { cluster, other, done } = await rig();
-  const work = createWorkService(other.node);
+  const work = other.work;
   expect(await cluster.after(work.explain(done), 5_000)).toMatchObject({
     value: { nodeId: "web-0" },
   });

@@ -1,5 +1,4 @@
 import { expect, test, vi } from "vitest";
-import { createWorkService } from "../../../../../../sidecar/work/node.ts";
 import { OpenTickets } from "../../../../../../sidecar/work/api/grpc/open-tickets.ts";
 import { introducePeers, NodeCluster } from "../../../../../support/node-cluster.ts";
 
@@ -13,7 +12,7 @@ test("a watch ends with QUEUE_AWAY after a minute without the ticket's issuer", 
   const ticket = await cluster.add(issuer, "echo");
   const onOutcome = vi.fn();
   const stream = { isFull: false, end: () => undefined };
-  const work = createWorkService(other.node);
+  const work = other.work;
   new OpenTickets({ work, timers: cluster.time, stream, onOutcome }).add(
     { number: 1n },
     ticket,

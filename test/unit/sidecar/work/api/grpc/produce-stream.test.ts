@@ -6,7 +6,6 @@ import {
   type ProduceEvent,
 } from "../../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { produceHandler } from "../../../../../../sidecar/work/api/grpc/produce-stream.ts";
-import { createWorkService } from "../../../../../../sidecar/work/node.ts";
 import { introducePeers, NodeCluster } from "../../../../../support/node-cluster.ts";
 import { ReplicatedPods } from "../../../../../support/replicated-pods.ts";
 
@@ -30,7 +29,7 @@ async function rig() {
     end: vi.fn(),
   };
   const handler = produceHandler(stream, {
-    work: createWorkService(second.node),
+    work: second.work,
     timers: cluster.time,
   });
   const send = (kind: MessageInitShape<typeof ProduceCommandSchema>["kind"]) =>

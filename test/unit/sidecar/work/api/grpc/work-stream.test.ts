@@ -6,14 +6,13 @@ import {
 } from "../../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { workHandler } from "../../../../../../sidecar/work/api/grpc/work-stream.ts";
 import { encodeItemJson } from "../../../../../../sidecar/work/api/http/item-json.ts";
-import { createWorkService } from "../../../../../../sidecar/work/node.ts";
 import type { Json } from "../../../../../support/manifests.ts";
 import { ReplicatedPods } from "../../../../../support/replicated-pods.ts";
 
 /** A worker's stream, and a pod that is not the primary. */
 async function rig() {
   const pods = await ReplicatedPods.start(3, { lease: { maxRuntimeMs: 20_000 } });
-  const [work, timers] = [createWorkService((await pods.worker()).node), pods.cluster.time];
+  const [work, timers] = [(await pods.worker()).work, pods.cluster.time];
   let next = Promise.withResolvers<Json>();
   const onEvent = ({ kind }: WorkEvent): void => next.resolve(kind.value);
   const handler = workHandler({ isFull: false, send: onEvent, end: vi.fn() }, { work, timers });

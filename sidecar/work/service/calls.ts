@@ -1,0 +1,94 @@
+/**
+ * The calls to a queue, other than adds. Each is a case of `Call` in work.proto of spillway.app.v1,
+ * or of `ToQueue` in queues.proto if gRPC does not offer it. All take the same way:
+ * 1. An API passes the message to `ProducerService.call`.
+ * 2. The guard, `Demands.guard`, finds its Demand, and refuses a caller that may not see that.
+ * 3. The router, ../pods/queue-calls.ts, sends it to the pod with the queue, which guards it too.
+ * 4. `Demands.execute` gives it to the store or to the engine.
+ *
+ * The console's own routes leave out the router, because the command asks every pod.
+ */
+import type { Refusal } from "../../refusals/refusal.ts";
+import type { DemandReport } from "../../reports/demand-report.ts";
+import type { ItemInfo, ItemState } from "../core/item.ts";
+import type { ItemPage } from "../core/snapshot.ts";
+import {
+  type CallKind,
+  type PlainResponse,
+  type TicketCase,
+  ticketCases,
+} from "../queue/demand-events.ts";
+import type { ReasonCode } from "./reason-code.ts";
+
+/** The response that each call gets, unless it is refused. */
+const responseCases = {
+  lookup: "item",
+  explain: "explained",
+  cancel: "item",
+  redrive: "item",
+  restart: "item",
+  list: "page",
+  bulk: "slice",
+  batch: "batch",
+  describe: "report",
+  setPaused: "hasChanged",
+  liftHolds: "holdsLifted",
+} as const satisfies Record<CallKind["case"], CallResponse["case"]>;
+
+/** A program of this pod, the operations listener, or another pod of the Demand. */
+export type Caller = "program" | "operations" | "pod";
+
+export type Call = CallKind & {
+  /** Only a call with a ticket may leave it out. A ticket of another Demand is refused. */
+  readonly demand?: string;
+  /** A lookup waits this long for an outcome, or until `signal` aborts. */
+  readonly waitMs?: number;
+  readonly signal?: AbortSignal | undefined;
+  /** The caller must have checked a batch's page against this contract. @default this pod's */
+  readonly contractTag?: number;
+};
+
+export type CallResponse =
+  | PlainResponse
+  | { readonly case: "item"; readonly value: ItemInfo }
+  | { readonly case: "page"; readonly value: ItemPage }
+  | { readonly case: "explained"; readonly value: ExplanationView }
+  | { readonly case: "report"; readonly value: DemandReport };
+
+/** A `Result` that also names the case of its value. */
+export type CallResult<Case extends Call["case"] = Call["case"]> =
+  | { readonly ok: false; readonly refusal: Refusal }
+  | (CallResponse & {
+      readonly ok: true;
+      readonly case: (typeof responseCases)[Case];
+      /** Only with `Memory` and `Disk`: the node id of the one pod whose queue is covered. */
+      readonly pod?: string;
+    });
+
+/** Why an item is in its current state. */
+export interface ExplanationView {
+  readonly state: ItemState;
+  /** The node whose queue has the item. */
+  readonly nodeId: string;
+  /**
+   * The most immediate reason comes first. The list can be empty between two ticks of the queue.
+   */
+  readonly reasons: readonly {
+    readonly code: ReasonCode;
+    /** A human-readable clause. */
+    readonly message: string;
+    /** The values in the message, for programs. */
+    readonly facts: { readonly [name: string]: string | number | boolean };
+  }[];
+}
+
+export function hasTicket(call: Call): call is Call & { readonly case: TicketCase } {
+  return ticketCases.some((it) => it === call.case);
+}
+
+export function isResultOf<C extends Call>(
+  call: C,
+  result: CallResult,
+): result is CallResult<C["case"]> {
+  return !result.ok || result.case === responseCases[call.case];
+}

@@ -1,0 +1,80 @@
+import { create, type DescField, ScalarType } from "@bufbuild/protobuf";
+import { describe, expect, test } from "vitest";
+import { CallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { ToQueueSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { silentLogger } from "../../../../../runtime/index.ts";
+import { createWorkService } from "../../../../../sidecar/work/node.ts";
+import { QueueClient } from "../../../../../sidecar/work/pods/queue-client.ts";
+import type { Call } from "../../../../../sidecar/work/service/calls.ts";
+import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
+
+const fields = [...CallSchema.fields, ...ToQueueSchema.fields].filter(
+  ({ oneof, message }) => oneof !== undefined && message !== CallSchema,
+);
+
+/** The calls that are invalid with an empty message. */
+const values: Record<string, (ticket: string) => Record<string, unknown>> = {
+  list: () => ({ limit: 1 }),
+  bulk: () => ({ action: "count" }),
+  batch: (ticket) => ({ id: `1.${ticket}.0.name` }),
+};
+
+function callOf({ localName, message, scalar }: DescField, ticket: string): Call {
+  const plain = scalar === ScalarType.BOOL ? true : ticket;
+  const value = message ? create(message, values[localName]?.(ticket)) : plain;
+  return { demand: "echo", case: localName, value } as Call;
+}
+
+/** A primary that only stands by for `echo` and also has `secret`, and a producer of `echo`. */
+async function start() {
+  const pods = new ReplicatedPods({});
+  const durability = "replicated";
+  const standby = await pods.startPod("web-0", {
+    demands: [
+      { name: "echo", durability, isStandby: true },
+      { name: "secret", durability },
+    ],
+  });
+  const producer = await pods.startPod("web-1", { isJob: true });
+  await pods.cluster.time.elapse(2_000);
+  return { pods, standby, producer, ticket: await pods.add(producer) };
+}
+
+describe.for(fields)("the call $localName", (field) => {
+  test("is refused to the program of a standby, which serves other pods and the console", async () => {
+    const { pods, standby, producer, ticket } = await start();
+    const call = callOf(field, ticket);
+    expect(await pods.code(standby.work.call(call))).toBe("UNKNOWN_DEMAND");
+    const needsDeadItem = call.case === "redrive" || call.case === "restart";
+    for (const work of [producer.work, createWorkService(standby.node, "operations")]) {
+      expect(await pods.code(work.call(call))).toBe(needsDeadItem ? "INVALID_ARGUMENT" : "ok");
+    }
+  });
+});
+
+test("the program of a standby can neither see the Demand, add to it nor await its items", async () => {
+  const { pods, standby, ticket } = await start();
+  const { work } = standby;
+  expect(work.demands().map(({ name }) => name)).toEqual(["secret"]);
+  expect(work.contractOf("demand", "echo")).toBeUndefined();
+  expect(work.demand("echo").ok).toBe(false);
+  expect(work.watch(ticket, {})).toBe(false);
+  expect(await pods.code(work.item(ticket))).toBe("UNKNOWN_DEMAND");
+  expect(await pods.code(work.add("echo", new Uint8Array(), {}))).toBe("UNKNOWN_DEMAND");
+});
+
+test("no call on the channel of one Demand reaches an item of another", async () => {
+  const { pods, standby, producer } = await start();
+  const { time } = pods.cluster;
+  const { ticket } = await pods.value(standby.work.add("secret", new Uint8Array(), {}));
+  const { channels } = producer.node.neighbourhood;
+  const client = new QueueClient(
+    { nodeId: standby.nodeId, demand: "echo" },
+    { clock: time, timers: time, logger: silentLogger, channels },
+  );
+  for (const field of fields.filter(({ scalar }) => scalar === ScalarType.STRING)) {
+    const response = await pods.response(client.request(callOf(field, ticket)));
+    expect(response, field.name).toMatchObject({ case: "refused", value: { code: "" } });
+  }
+  expect(await pods.value(standby.work.item(ticket))).toMatchObject({ state: "ready" });
+});
