@@ -15,7 +15,8 @@ jobs:
     container:
       image: node:24-bookworm
       # The tests make network namespaces and run pods, whose overlays need a real file system.
-      options: --privileged --init --shm-size 2g --volume /tmp:/tmp
+      # Their network needs a kernel module that the runner may not have loaded.
+      options: --privileged --init --shm-size 2g --volume /tmp:/tmp --volume /lib/modules:/lib/modules:ro
     env:
       # The checkout belongs to the runner's user, and Git would not trust it.
       GIT_CONFIG_COUNT: "1"

@@ -21,8 +21,8 @@ for ns in $(ip netns list | awk '/^kc-node/{print $1}'); do
   ip netns del "$ns"
 done
 ip route del "$SVC.0.0/16" 2>/dev/null; ip link del kcbr0 2>/dev/null; ip link del kcbr1 2>/dev/null
-for _ in 1 2 3 4 5; do
-  left=0; for h in /sys/fs/cgroup/*/; do [ -d "$h/kc" ] && { find "$h/kc" -depth -type d -delete 2>/dev/null; [ -d "$h/kc" ] && left=1; }; done
+for _ in 1 2 3 4 5; do   # cgroup v2 has one hierarchy, and v1 has one for each controller
+  left=0; for h in /sys/fs/cgroup /sys/fs/cgroup/*/; do [ -d "$h/kc" ] && { find "$h/kc" -depth -type d -delete 2>/dev/null; [ -d "$h/kc" ] && left=1; }; done
   [ $left = 0 ] && break; sleep 0.5; done
 [ "${KEEP:-0}" = 1 ] || rm -rf --one-file-system "$KC"
 rmdir "$KC/pids" 2>/dev/null
