@@ -38,7 +38,7 @@ export const conditionReasons = {
   BackupOnSameNode:
     "The primary and the backup of a replicated queue share a node, although pods with a sidecar run on several. The backup moves as soon as a pod on another node can take it. If it stays like this, there is no such pod, or it has no free memory.",
   BacklogTooLarge:
-    "A replicated queue has a backup, but a new pod is unlikely to copy it before the grace period of both ends. The estimate is 10 s to start, and 10 MB a second, with 1 KiB added for each item. Raise `terminationGracePeriodSeconds` as the message says.",
+    "A replicated queue has a backup, but a new pod is unlikely to copy it before the grace period of both ends. The estimate is for a busy node, and adds up all queues of the primary's pod: 10 s to start, and 3.3 MB a second for each 100m of CPU that the pod requests, up to one core, with 1 KiB added for each item. Raise `terminationGracePeriodSeconds` as the message says, or request more CPU.",
   DatabaseAway:
     "A pod of a Demand with durability Postgres cannot use its database, or uses another one than the others. The message names the pod, the cause and the remedy. Rows are not lost, but that pod's adds fail, and without any pod nothing is granted.",
   NodeLost:

@@ -95,8 +95,8 @@ export function formatItemLoss(demand: string, loss: Omit<ItemLoss, "start">): s
       `responded since ${time}. The items are lost unless it comes back with its queue.`,
     PairEnded:
       `The Demand ${demand} ${lost} ${what}: its primary ${pod} ended at ${time}, and no backup was ` +
-      "left. Add the items again. Three pods on different nodes prevent most losses. To outlive " +
-      "all its pods, a queue needs queue.dedicated.storage or durability Postgres.",
+      "left. Add the items again. docs/jobs/queues.md#what-still-loses-a-queue lists the causes. " +
+      "To outlive both pods, a queue needs queue.dedicated.storage or durability Postgres.",
     OldReplica:
       `The Demand ${demand} may have lost some of ${what}: its primary ${pod} ended at ${time}, ` +
       "and no backup was left. The queue continues from an older replica, so the latest items are " +

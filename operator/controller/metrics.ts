@@ -15,7 +15,7 @@ export const controllerMetrics = declareMetrics("operator/controller", {
 /** The registered metrics of `controllerMetrics`. */
 export type ControllerHandles = Handles<(typeof controllerMetrics)["declarations"]>;
 
-/** The losses that the statuses of Demands and SessionTiers report. */
+/** The losses and risks that the statuses of Demands and SessionTiers report. */
 export const lossMetrics = declareMetrics("operator/controller", {
   items: {
     kind: "gauge",
@@ -31,6 +31,14 @@ export const lossMetrics = declareMetrics("operator/controller", {
     help:
       "1 while a replicated queue waits, because all its replicas are on nodes that have stopped " +
       "responding. Only the leader has it.",
+    labels: ["namespace", "demand"],
+  },
+  backlogTooLarge: {
+    kind: "gauge",
+    name: "spillway_operator_backlog_too_large",
+    help:
+      "1 while a Demand says `BacklogTooLarge`: its queue may be lost if the primary and the " +
+      "backup stop together. Only the leader has it.",
     labels: ["namespace", "demand"],
   },
   sessions: {

@@ -7,12 +7,12 @@
  */
 export {
   annotations,
+  deletionCosts,
   fieldManagers,
   labels,
   namespaceFull,
   podDeletionCost,
   reconcilePaused,
-  removedFirst,
   zoneLabel,
 } from "./labels.ts";
 export type { Manifest, OperatorIdentity } from "./manifest.ts";

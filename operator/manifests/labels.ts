@@ -61,8 +61,13 @@ export const podDeletionCost = "controller.kubernetes.io/pod-deletion-cost";
  */
 export const zoneLabel = "topology.kubernetes.io/zone";
 
-/** The only deletion cost that the operator writes. */
-export const removedFirst = "-1000";
+/** The only deletion costs that the operator writes. Any other value is the user's. */
+export const deletionCosts = {
+  /** For a worker that `spec.scale` is about to remove. */
+  removedFirst: "-1000",
+  /** For the primary of a large backlog, by its size class. Users tend to choose round numbers. */
+  primary: ["1001", "1002", "1003"],
+} as const;
 
 /** The event for a namespace that exceeds its quota in the operator. At most one per `gapMs`. */
 export const namespaceFull = { reason: "NamespaceFull", gapMs: 60_000 } as const;

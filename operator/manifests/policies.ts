@@ -6,7 +6,7 @@
  * Source: Kubernetes, "Validating Admission Policy".
  */
 import { apiGroup } from "../../resources/index.ts";
-import { podDeletionCost, removedFirst } from "./labels.ts";
+import { deletionCosts, podDeletionCost } from "./labels.ts";
 import type { Manifest, OperatorIdentity } from "./manifest.ts";
 import { enforcedPolicy, isOperator, sameOptional } from "./validating-policy.ts";
 
@@ -47,6 +47,7 @@ export function deputyPolicy(): Manifest[] {
 }
 
 const ownKey = `'${podDeletionCost}'`;
+const ownCosts = [deletionCosts.removedFirst, ...deletionCosts.primary];
 
 /**
  * The operator may change one annotation of a pod and nothing else. Its role allows more, because
@@ -100,8 +101,8 @@ export function operatorPodPolicy(operator: OperatorIdentity): Manifest[] {
         reason: "Forbidden",
       },
       {
-        expression: `!(${ownKey} in variables.after) || variables.after[${ownKey}] == '${removedFirst}' || (${ownKey} in variables.before && variables.before[${ownKey}] == variables.after[${ownKey}])`,
-        message: `the operator may only set ${podDeletionCost} to ${removedFirst}, or remove it`,
+        expression: `!(${ownKey} in variables.after) || variables.after[${ownKey}] in ['${ownCosts.join("', '")}'] || (${ownKey} in variables.before && variables.before[${ownKey}] == variables.after[${ownKey}])`,
+        message: `the operator may only set ${podDeletionCost} to one of ${ownCosts.join(", ")}, or remove it`,
         reason: "Forbidden",
       },
     ],

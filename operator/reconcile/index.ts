@@ -18,6 +18,7 @@ export {
   whyRolloutWaits,
 } from "./demand/rollout.ts";
 export type { KeptQueue } from "./scaling/kept-queues.ts";
+export { type Backlog, sizeClassOf } from "./demand/backlog.ts";
 export { reconcileDemand } from "./demand/demand.ts";
 export { failoverEvents, lossOfTerm } from "./demand/replicated-demand.ts";
 export { domainsOf, type Places } from "./tier/places.ts";

@@ -128,7 +128,7 @@ describe("the operator's patch of a pod", () => {
   });
 
   test("may set the deletion cost, or be empty", async () => {
-    expect(await patch(cost("-1000"))).toBe("");
+    for (const it of ["1001", "1002", "1003", "-1000"]) expect(await patch(cost(it))).toBe("");
     expect(await patch({})).toBe("");
   });
 

@@ -84,8 +84,8 @@ export const deletionCost = "controller.kubernetes.io/pod-deletion-cost";
 export const podRefusals: readonly RefusedPatch[] = [
   {
     name: "another deletion cost",
-    body: { metadata: { annotations: { [deletionCost]: "5" } } },
-    says: `the operator may only set ${deletionCost} to -1000, or remove it`,
+    body: { metadata: { annotations: { [deletionCost]: "1004" } } },
+    says: `the operator may only set ${deletionCost} to one of -1000, 1001, 1002, 1003, or remove it`,
   },
   {
     name: "another annotation",

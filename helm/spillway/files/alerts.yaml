@@ -437,6 +437,18 @@ groups:
             pods. If its primary is lost, its items are lost too. Without a primary, adds fail.
           runbook_url: docs/runbooks/queue-not-redundant.md
 
+      - alert: SpillwayBacklogTooLarge
+        expr: max by (namespace, demand) (spillway_operator_backlog_too_large) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A queue may be lost if its primary and its backup stop together.
+          description: >-
+            For 10 minutes, the primary of Demand {{ $labels.namespace }}/{{ $labels.demand }} has had more items than
+            a pod on a busy node can copy within the grace period. The Demand's condition Redundant has the remedy.
+          runbook_url: docs/runbooks/backlog-too-large.md
+
       - alert: SpillwayQueueNodeLost
         expr: max by (namespace, demand) (spillway_operator_queue_node_lost) > 0
         for: 1m

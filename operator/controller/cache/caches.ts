@@ -58,6 +58,7 @@ export class Caches {
         namespace: inNamespace,
         contract: (it) => toList(it.cachedSpec?.summary?.contractMap),
         route: (it) => toList(it.cachedSpec?.summary?.route),
+        primary: ({ term }) => (term?.closed === true ? [] : toList(term?.primary.uid)),
         invalid: (it) => (isValid(it) ? [] : inNamespace(it)),
       },
     });

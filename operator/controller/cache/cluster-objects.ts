@@ -10,6 +10,7 @@ import {
 } from "../../manifests/index.ts";
 import { type ApiObject, type ResourceType, resourceType } from "../../kubernetes/index.ts";
 import { type InjectedTrust, injectedTrust } from "../trust/injected-trust.ts";
+import { cpuMillicoresOf, type CpuRequests } from "./cpu-request.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
 export interface CachedPod extends ApiObject {
@@ -23,10 +24,13 @@ export interface CachedPod extends ApiObject {
   readonly workload?: string;
   /** Its Kubernetes node has stopped reporting. */
   readonly isOnLostNode?: true;
-  readonly spec?: NonNullable<Parameters<typeof injectedTrust>[0]["spec"]> & {
-    readonly nodeName?: string;
-    readonly terminationGracePeriodSeconds?: number;
-  };
+  /** The CPU request of the whole pod. Absent if it has none. */
+  readonly cpuMillicores?: number;
+  readonly spec?: CpuRequests &
+    NonNullable<Parameters<typeof injectedTrust>[0]["spec"]> & {
+      readonly nodeName?: string;
+      readonly terminationGracePeriodSeconds?: number;
+    };
   readonly status?: {
     readonly phase?: string;
     /** Only `Ready` is retained, and only if it is true. */
@@ -76,6 +80,7 @@ export function slimPod(pod: CachedPod): CachedPod {
     ...(hasTooManyLabels ? {} : { labels }),
     annotations,
   };
+  const cpuMillicores = cpuMillicoresOf(pod.spec);
   const trust = injectedTrust(pod);
   const isOfJob = metadata.ownerReferences?.some(({ kind }) => kind === "Job") === true;
   const workload = workloadOf(metadata);
@@ -86,6 +91,7 @@ export function slimPod(pod: CachedPod): CachedPod {
     ...(isOfJob ? { isOfJob } : {}),
     ...(workload !== undefined && { workload }),
     ...(isOnLostNode(pod) && { isOnLostNode: true as const }),
+    ...(cpuMillicores > 0 && { cpuMillicores }),
     ...(nodeName !== undefined && { spec: { nodeName, terminationGracePeriodSeconds } }),
   };
   if (status === undefined) return cached;

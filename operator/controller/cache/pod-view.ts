@@ -1,6 +1,6 @@
 /** Converts a cached pod for the reconcile logic and for the control stream. */
 import type { AssignedPod } from "../../control/index.ts";
-import { labels, podDeletionCost, removedFirst } from "../../manifests/index.ts";
+import { deletionCosts, labels, podDeletionCost } from "../../manifests/index.ts";
 import type { ObservedPod } from "../../reconcile/index.ts";
 import { type CachedPod, hasRun, isReady, reliefTierOf } from "./cluster-objects.ts";
 
@@ -16,7 +16,7 @@ export function observedPod({ metadata, status }: CachedPod): ObservedPod {
     terminated: phase === "Succeeded" || phase === "Failed",
     pending: phase === "Pending" && !ran.some(hasRun),
     createdAtMs: Date.parse(metadata.creationTimestamp ?? "") || 0,
-    removedFirst: metadata.annotations?.[podDeletionCost] === removedFirst,
+    removedFirst: metadata.annotations?.[podDeletionCost] === deletionCosts.removedFirst,
   };
 }
 
@@ -54,6 +54,7 @@ export function podDiffers(before: CachedPod | undefined, after: CachedPod): boo
       observedPod(pod),
       assignedPod(pod),
       pod.isOnLostNode,
+      pod.cpuMillicores,
       // The readiness of other pods is read only on demand.
       (servedTierOf(pod) ?? dedicatedDemandOf(pod)) !== undefined && isReady(pod),
     ]);

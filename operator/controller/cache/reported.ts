@@ -1,3 +1,5 @@
+import type { QueueReport } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
+import type { Backlog } from "../../reconcile/index.ts";
 import type { CachedAny } from "./cached-resource.ts";
 import type { CachedPod } from "./cluster-objects.ts";
 import { isGivenTo } from "./selection.ts";
@@ -23,4 +25,18 @@ export function reportedOf<Cached extends CachedAny>(
 ): Cached[] {
   const reported = reports.flatMap(({ resource }) => resources.get(resource?.uid ?? "") ?? []);
   return [...new Set(reported)].filter((it) => isGivenTo(it, pod));
+}
+
+/** A sidecar's reports about the queues whose primary it is. */
+export function primaryReportsOf(state: SidecarState | undefined): readonly QueueReport[] {
+  return state?.report?.demands.filter(({ primaryTerm }) => primaryTerm > 0n) ?? [];
+}
+
+/** Items in a database do not count, because no pod has to copy them. */
+export function backlogOf(queues: readonly QueueReport[]): Backlog {
+  const copied = queues.filter(({ unsavedItems }) => unsavedItems > 0);
+  return {
+    items: copied.reduce((sum, it) => sum + it.unsavedItems, 0),
+    bytes: copied.reduce((sum, it) => sum + Number(it.pendingBytes), 0),
+  };
 }

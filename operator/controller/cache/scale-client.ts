@@ -1,9 +1,4 @@
-import {
-  fieldManagers,
-  podDeletionCost,
-  removedFirst,
-  unscaledNamespaces,
-} from "../../manifests/index.ts";
+import { fieldManagers, unscaledNamespaces } from "../../manifests/index.ts";
 import {
   type Action,
   parseLabelSelector,
@@ -19,7 +14,6 @@ import {
   resourceType,
 } from "../../kubernetes/index.ts";
 import type { StoredCapability } from "../../../resources/index.ts";
-import { pods } from "./cluster-objects.ts";
 
 /** Source: Kubernetes API, `autoscaling/v1` Scale. */
 interface Scale extends ApiObject {
@@ -50,7 +44,7 @@ export function targetOf({ metadata, spec }: StoredCapability): TargetRef | unde
   return { kind, namespace: metadata.namespace, name };
 }
 
-/** Reads and writes the `scale` subresource of targets, and the deletion cost of their pods. */
+/** Reads and writes the `scale` subresource of targets. */
 export class ScaleClient {
   readonly #client: ApiClient;
   readonly #excludedNamespaces: readonly string[];
@@ -109,21 +103,5 @@ export class ScaleClient {
       { ...locator, subresource },
       { type: "merge", patch, fieldManager: fieldManagers.scaleIn },
     );
-  }
-
-  /** Sets or removes a pod's deletion cost. It is not an error if the pod is gone. */
-  async setDeletionCost(
-    namespace: string,
-    action: Extract<Action, { type: "markPod" }>,
-  ): Promise<void> {
-    const value = action.removedFirst ? removedFirst : null;
-    const patch = { metadata: { annotations: { [podDeletionCost]: value } } };
-    const locator = { namespace, name: action.podName };
-    try {
-      const fieldManager = fieldManagers.scaleIn;
-      await this.#client.patch(pods, locator, { type: "merge", patch, fieldManager });
-    } catch (error) {
-      if (!(error instanceof ApiError) || error.code !== "NOT_FOUND") throw error;
-    }
   }
 }

@@ -21,7 +21,7 @@ import type {
   SidecarReport,
 } from "../../reconcile/index.ts";
 import type { SidecarState } from "../ports.ts";
-import type { PodState } from "./reported.ts";
+import { backlogOf, type PodState, primaryReportsOf } from "./reported.ts";
 
 /** Which resource a report is about, and the clocks to convert its times. */
 export interface ReportContext {
@@ -57,7 +57,7 @@ export function observedMember(
   { cached, state }: PodState,
   demandUid: string,
 ): ObservedMember {
-  const queues = state?.report?.demands.filter(({ primaryTerm }) => primaryTerm > 0n) ?? [];
+  const queues = primaryReportsOf(state);
   return {
     role,
     pod: cached.metadata.name,
@@ -65,10 +65,8 @@ export function observedMember(
     isLost: cached.isOnLostNode === true && state?.attached !== true,
     graceSeconds: cached.spec?.terminationGracePeriodSeconds ?? 30,
     items: queues.find(({ resource }) => resource?.uid === demandUid)?.unsavedItems,
-    backlog: {
-      items: queues.reduce((sum, it) => sum + it.unsavedItems, 0),
-      bytes: queues.reduce((sum, it) => sum + Number(it.pendingBytes), 0),
-    },
+    cpuMillicores: cached.cpuMillicores ?? 0,
+    backlog: backlogOf(queues),
   };
 }
 

@@ -22,6 +22,7 @@ import type {
 } from "../../../resources/index.ts";
 import { type CachedCapability, readCached } from "../cache/cached-resource.ts";
 import { observedPod } from "../cache/pod-view.ts";
+import type { DeletionCosts } from "./deletion-costs.ts";
 import type { QuiesceOrders } from "./quiesce-orders.ts";
 import {
   requeue,
@@ -39,6 +40,7 @@ import { type ScaleClient, targetOf } from "../cache/scale-client.ts";
 
 export interface CapabilityLoopComponents extends LoopComponents<Capability, CapabilityStatus> {
   readonly scales: ScaleClient;
+  readonly costs: Pick<DeletionCosts, "mark">;
   readonly orders: QuiesceOrders;
 }
 
@@ -80,7 +82,7 @@ export class CapabilityLoop {
   }
 
   async #cleanUpDeleted(key: string): Promise<void> {
-    const { cluster, scales } = this.#components;
+    const { cluster, costs } = this.#components;
     const state = this.#leftovers.get(key);
     if (state === undefined) return;
     const candidates = state.scaleIn.candidates.flatMap(
@@ -90,7 +92,7 @@ export class CapabilityLoop {
     for (const action of releaseCandidates(pods, state)) {
       if (action.type !== "markPod") continue;
       try {
-        await scales.setDeletionCost(namespaceOf(key), action);
+        await costs.mark(namespaceOf(key), action);
       } catch (error) {
         // Give up, because no spec is left whose change could fix it.
         if (isTerminal(error)) this.#leftovers.delete(key);
@@ -192,7 +194,7 @@ export class CapabilityLoop {
   }
 
   async #actOne(capability: StoredCapability, action: Action): Promise<void> {
-    const { orders, scales } = this.#components;
+    const { costs, orders, scales } = this.#components;
     const { uid, namespace } = capability.metadata;
     switch (action.type) {
       case "serve":
@@ -201,7 +203,7 @@ export class CapabilityLoop {
         orders.setQuiesced(uid, action.podUids);
         return;
       case "markPod":
-        await scales.setDeletionCost(namespace, action);
+        await costs.mark(namespace, action);
         return;
       case "scale": {
         const target = targetOf(capability);

@@ -8,10 +8,10 @@ import { lossMetrics } from "../metrics.ts";
 
 type Named = Pick<StoredMetadata, "namespace" | "name" | "uid">;
 
-const kinds = ["items", "sessions", "nodeLost"] as const;
+const kinds = ["items", "sessions", "nodeLost", "backlogTooLarge"] as const;
 type Kind = (typeof kinds)[number];
 
-/** The gauges of lost items, sessions and nodes. Only resources with a loss have a series. */
+/** The gauges of losses, and of the risk of one. Only the affected resources have a series. */
 export class LossGauges {
   /** By the kind of loss and the uid of the resource. */
   readonly #lost = new Map<string, Named & { kind: Kind; count: number }>();

@@ -71,8 +71,9 @@ export function servedDemands(
         0,
       );
       gauges.set("items", metadata, lost);
-      const isNodeLost = outcome.status.conditions.some(({ reason }) => reason === "NodeLost");
-      gauges.set("nodeLost", metadata, Number(isNodeLost));
+      const reasons = outcome.status.conditions.map(({ reason }) => reason);
+      gauges.set("nodeLost", metadata, Number(reasons.includes("NodeLost")));
+      gauges.set("backlogTooLarge", metadata, Number(reasons.includes("BacklogTooLarge")));
       return outcome;
     },
   };

@@ -2,14 +2,10 @@
 import type { ConditionValue } from "../conditions.ts";
 import type { ObservedTerm, Placement, SelectedPod } from "../observed.ts";
 import { formatPodNames } from "../sidecar-conditions.ts";
+import { copyBytesOf, copySecondsOf } from "./backlog.ts";
 
-/**
- * A backup was filled at this rate on a busy node, where the pod requested 250m of CPU. A calm node
- * is faster, and a pod that requests less CPU is slower.
- */
-const copyBytesPerSecond = 10_000_000;
-/** An item's record, besides its request. */
-const itemBytes = 1_024;
+/** A grace period that is too short even for less than this is not the backlog's fault. */
+const minBlamedBytes = 10_000_000;
 /** The time for a replacement to start on a node that has room and the image. */
 const startSeconds = 10;
 
@@ -51,19 +47,21 @@ export function backupOnSameNode({ members, sharesNode }: Placement): ConditionV
 /** Warns if a replacement is unlikely to have its replica before a stopping member is killed. */
 export function backlogTooLarge({ members }: Placement): ConditionValue | undefined {
   const primary = members.find(({ role }) => role === "primary");
-  if (!primary?.items) return undefined;
-  const { items, bytes } = primary.backlog;
-  const copySeconds = (bytes + items * itemBytes) / copyBytesPerSecond;
+  if (!primary?.items || copyBytesOf(primary.backlog) < minBlamedBytes) return undefined;
+  // The slower end sets the pace, and a replacement requests as much as the pod that it replaces.
+  const cpuMillicores = Math.min(...members.map((it) => it.cpuMillicores));
+  const copySeconds = copySecondsOf(primary.backlog, cpuMillicores);
   const short = members.filter(({ graceSeconds }) => graceSeconds < startSeconds + copySeconds);
-  // A grace period that is too short for any replacement is not the backlog's fault.
-  if (short.length === 0 || copySeconds < 1) return undefined;
+  if (short.length === 0) return undefined;
   // The advice has a margin, and is rounded so that the message seldom changes.
   const advised = 60 * Math.ceil((startSeconds + 2 * copySeconds) / 60);
   const message =
-    `A new pod is unlikely to start and copy the backlog of pod ${primary.pod} within the grace ` +
-    `period of ${String(Math.min(...short.map((it) => it.graceSeconds)))} s. Raise ` +
+    `On a busy node, a new pod that requests ${String(cpuMillicores)}m of CPU is unlikely to start ` +
+    `and copy the backlog of all Demands of pod ${primary.pod} within the grace period of ` +
+    `${String(Math.min(...short.map((it) => it.graceSeconds)))} s. Raise ` +
     `terminationGracePeriodSeconds of ${formatPodNames(short.map(({ pod }) => named(pod)))} to ` +
-    `${String(advised)} in their workload, or shorten the backlog with more workers.`;
+    `${String(advised)} in their workload, request more CPU, or shorten the backlog with more ` +
+    "workers (docs/runbooks/backlog-too-large.md).";
   return { status: "False", reason: "BacklogTooLarge", message };
 }
 

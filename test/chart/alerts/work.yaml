@@ -307,6 +307,32 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 25m
 
+  - name: SpillwayBacklogTooLarge fires after 10 minutes
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x60
+      - series: spillway_operator_backlog_too_large{namespace="shop",demand="thumbnails",job="o",instance="a"}
+        values: _x4 1x20
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 14m
+        exp_samples:
+          - labels: >-
+              ALERTS{alertname="SpillwayBacklogTooLarge",alertstate="firing",severity="warning",
+              namespace="shop",demand="thumbnails"}
+            value: 1
+  - name: SpillwayBacklogTooLarge is silent if the workers catch up with a burst
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x60
+      - series: spillway_operator_backlog_too_large{namespace="shop",demand="thumbnails",job="o",instance="a"}
+        values: _x4 1x8 stale
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 14m
+
   - name: SpillwayQueueNodeLost fires after a minute
     interval: 15s
     input_series:

@@ -229,8 +229,9 @@ const attempts: readonly Situation[] = [
     says: {
       condition: "Redundant=False BacklogTooLarge",
       status: ["CONDITION", "within the grace period"],
+      alert: "SpillwayBacklogTooLarge",
     },
-    next: "Raise `terminationGracePeriodSeconds` as the message says, or start more workers.",
+    next: "Raise `terminationGracePeriodSeconds` as the message says, request more CPU, or start more workers.",
     reproducedBy: "pods",
   },
   {

@@ -87,8 +87,8 @@ spec:
     - expression: variables.after.all(k, k == 'controller.kubernetes.io/pod-deletion-cost' || (k in variables.before && variables.before[k] == variables.after[k])) && variables.before.all(k, k == 'controller.kubernetes.io/pod-deletion-cost' || k in variables.after)
       message: "the operator may change only one annotation of a pod: controller.kubernetes.io/pod-deletion-cost"
       reason: Forbidden
-    - expression: "!('controller.kubernetes.io/pod-deletion-cost' in variables.after) || variables.after['controller.kubernetes.io/pod-deletion-cost'] == '-1000' || ('controller.kubernetes.io/pod-deletion-cost' in variables.before && variables.before['controller.kubernetes.io/pod-deletion-cost'] == variables.after['controller.kubernetes.io/pod-deletion-cost'])"
-      message: the operator may only set controller.kubernetes.io/pod-deletion-cost to -1000, or remove it
+    - expression: "!('controller.kubernetes.io/pod-deletion-cost' in variables.after) || variables.after['controller.kubernetes.io/pod-deletion-cost'] in ['-1000', '1001', '1002', '1003'] || ('controller.kubernetes.io/pod-deletion-cost' in variables.before && variables.before['controller.kubernetes.io/pod-deletion-cost'] == variables.after['controller.kubernetes.io/pod-deletion-cost'])"
+      message: the operator may only set controller.kubernetes.io/pod-deletion-cost to one of -1000, 1001, 1002, 1003, or remove it
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -30,11 +30,20 @@ const lostConditions = [
 ];
 
 /** The Demand selects the pods `a` and `b`. */
-function putPod(name: string, nodeName: string, { graceSeconds = 30, isLost = false } = {}) {
+function putPod(
+  name: string,
+  nodeName: string,
+  { graceSeconds = 30, isLost = false, cpu = "250m" } = {},
+) {
   const pod = shopPod(name, { app: name.length === 1 ? "web" : "other" });
   const placed = {
     ...pod,
-    spec: { nodeName, terminationGracePeriodSeconds: graceSeconds },
+    spec: {
+      nodeName,
+      terminationGracePeriodSeconds: graceSeconds,
+      initContainers: [{ restartPolicy: "Always", resources: { requests: { cpu: "50m" } } }],
+      containers: [{ resources: { requests: { cpu } } }],
+    },
     status: { ...pod.status, conditions: isLost ? lostConditions : [] },
   };
   const { metadata } = rig.server.put(shopPaths.pods, placed);
@@ -99,6 +108,24 @@ test("a backlog that takes longer to copy than the grace period is named with th
   await rig.time.elapse(1_000);
   primaryReports({ unsavedItems: 9_400, pendingBytes: 9_400n * 26_000n });
   await said("Redundant=True AsExpected");
+});
+
+test("small items of several Demands are too many for a pod that requests little CPU", async () => {
+  await startPair("n2");
+  const queue = {
+    primaryTerm: 7n,
+    isRedundant: true,
+    unsavedItems: 20_000,
+    pendingBytes: 6_000_000n,
+  };
+  reports("a", { demands: [demandUid, "other"].map((uid) => ({ ...queue, resource: { uid } })) });
+  await said("Redundant=True AsExpected");
+  putPod("a", "n1", { cpu: "0" });
+  expect(await said("Redundant=False BacklogTooLarge")).toEqual(withFacts("50m"));
+  expect(await rig.ownMetrics.expose()).toMatch(/backlog_too_large\{.*"mails"\} 1/);
+  primaryReports(queue);
+  await said("Redundant=True AsExpected");
+  expect(await rig.ownMetrics.expose()).not.toContain("backlog_too_large{");
 });
 
 test("a queue on a lost node names the command that ends the wait, and has a metric", async () => {

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { observedPod } from "../../../../../operator/controller/cache/pod-view.ts";
-import { podDeletionCost, removedFirst } from "../../../../../operator/manifests/index.ts";
+import { deletionCosts, podDeletionCost } from "../../../../../operator/manifests/index.ts";
 
 test.each([
-  [removedFirst, true],
+  [deletionCosts.removedFirst, true],
   ["-999", false],
   [undefined, false],
 ])("a deletion cost of %s counts as set by the operator: %s", (cost, expected) => {
