@@ -26,6 +26,7 @@ jobs:
           - pods-operator
           - pods-ordinary-day
           - pods-queues
+          - pods-releases
           - pods-session-faults
           - pods-sessions
           - pods-three-nodes

@@ -87,6 +87,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   "pods-operator": pods("operator"),
   "pods-ordinary-day": pods("ordinary-day"),
   "pods-queues": pods("queues"),
+  "pods-releases": pods("releases"),
   "pods-sessions": pods("sessions"),
   "pods-session-faults": pods("session-faults"),
   "pods-three-nodes": pods("three-nodes", "NODES=3 "),

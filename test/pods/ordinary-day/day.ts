@@ -1,7 +1,7 @@
 /**
- * The set-up and the judge that all tests of this folder share. Each test has a namespace with one
- * Demand, and sidecars with the default limits. Every wait fails at once if the queue is lost, or
- * if a sidecar runs out of memory.
+ * The set-up and the judge that the tests of this folder and of `releases` share. Each test has a
+ * namespace with the Demand `asks`, and sidecars with the default limits. Every wait fails at once
+ * if a queue is lost, or if a sidecar runs out of memory.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -93,6 +93,14 @@ export class Day {
     await this.until("the new pods, and the end of the old ones", isDone, timeoutMs);
   }
 
+  /** Scales a Deployment, and waits until it has exactly that many pods, and all are ready. */
+  async scale(app: string, replicas: number): Promise<void> {
+    this.#replicas.set(app, replicas);
+    await this.kubectl("scale", `deployment/${app}`, `--replicas=${replicas}`);
+    const isDone = () => [this.pods(app), this.running(app)].every((it) => it.length === replicas);
+    await this.until(`${replicas} pods of ${app}`, isDone, 180_000);
+  }
+
   /** Begins a rollout of these Deployments. @returns their old pods. */
   async restart(...apps: readonly string[]): Promise<readonly Pod[]> {
     const old = apps.flatMap((it) => this.pods(it));
@@ -102,7 +110,7 @@ export class Day {
 
   /** Adds a backlog. @returns how many were acknowledged, and the refusal if that ended it. */
   async fill(count: number, bytes = 128): Promise<{ added: number; refusal: string }> {
-    const lines = (await this.#backlogProgram("add", String(bytes), String(count))).split("\n");
+    const lines = (await this.backlogProgram("add", String(bytes), String(count))).split("\n");
     const refusal = lines.find((it) => it.startsWith("refused: ")) ?? "";
     const tickets = lines.filter((it) => it !== "" && it !== refusal);
     this.#backlog = this.#backlog.concat(tickets);
@@ -156,7 +164,7 @@ export class Day {
     const step = Math.ceil(this.#backlog.length / sampleItems);
     const tickets = [...steady, ...this.#backlog.toReversed().filter((_, at) => at % step === 0)];
     const { states, counts } = await this.until("the states of the items", async () => {
-      const counts = JSON.parse(await this.#backlogProgram("count")) as Record<string, number>;
+      const counts = JSON.parse(await this.backlogProgram("count")) as Record<string, number>;
       const states = new Producers(this.namespace).look(this.#producer(), tickets);
       return !("503 QUEUE_AWAY" in states) && { states, counts };
     });
@@ -170,17 +178,18 @@ export class Day {
     expect(kept(counts), facts).toBeGreaterThanOrEqual(acknowledged);
   }
 
+  /** Runs `programs/backlog.ts` in a producer. */
+  backlogProgram(...args: readonly string[]): Promise<string> {
+    const command = ["node", "/programs/backlog.ts", ...args];
+    return this.kubectl("exec", this.#producer(), "-c", "app-0", "--", ...command);
+  }
+
   #steadyAdds(): readonly ProgramLine[] {
     return this.timeline.programLines.filter((it) => it.what === "add" && it.ticket !== undefined);
   }
 
   #producer(): string {
     return this.running("asks")[0]?.name ?? expect.fail("no producer runs");
-  }
-
-  #backlogProgram(...args: readonly string[]): Promise<string> {
-    const command = ["node", "/programs/backlog.ts", ...args];
-    return this.kubectl("exec", this.#producer(), "-c", "app-0", "--", ...command);
   }
 
   #disasters(): string[] {

@@ -1,24 +1,11 @@
 /** Rollouts of producers that go on adding, while a slow worker leaves a backlog. */
 import { beforeAll, expect, test } from "vitest";
 import { blockPeerPort } from "../pod-faults.ts";
-import { apply, programPod } from "../program-pods.ts";
-import { ends } from "../route.ts";
 import { Day } from "./day.ts";
-import { installOnControlNode, nodeNames, producers, workers } from "./workloads.ts";
+import { startNeighbours } from "./neighbours.ts";
+import { installOnControlNode, producers, spreadOverNodes, workers } from "./workloads.ts";
 
 beforeAll(installOnControlNode);
-
-/** Starts a pod on each node that requests 500m, and keeps a core busy. */
-async function startNeighbours(day: Day): Promise<void> {
-  const labels = { app: "neighbour", "spillway.dev/inject": "false" };
-  const env = { CORES: "1", SECONDS: "600" };
-  const busy = { run: ["busy.ts"], labels, env, cpuRequest: "500m", graceSeconds: 1 };
-  const pods = nodeNames().map((node) =>
-    programPod(`busy-${node}`, { ...busy, node, restartPolicy: "Never" }),
-  );
-  apply(day.namespace, pods);
-  await day.until("busy neighbours", () => day.running("neighbour").length === pods.length);
-}
 
 test("a rollout with the strategy Recreate loses nothing", async (context) => {
   const day = new Day(context, "recreate");
@@ -66,15 +53,7 @@ test("a rollout beside busy neighbours loses none of 9,400 items of 5 KB", {
 }, async (context) => {
   const day = new Day(context, "busy");
   // On two nodes, the producers have both replicas, and no standby has one when the rollout begins.
-  const spread = {
-    maxSkew: 1,
-    topologyKey: "kubernetes.io/hostname",
-    whenUnsatisfiable: "DoNotSchedule",
-    labelSelector: { matchLabels: ends.asks },
-    matchLabelKeys: ["pod-template-hash"],
-  };
-  const placement = { topologySpreadConstraints: [spread] };
-  await day.deploy(producers({ replicas: 2, placement }), workers());
+  await day.deploy(producers({ replicas: 2, placement: spreadOverNodes }), workers());
   await day.goesOn();
   expect(await day.fill(9_400, 5_000)).toEqual({ added: 9_400, refusal: "" });
   await day.redundant((members) => members.every(({ app }) => app === "asks"));

@@ -1,5 +1,5 @@
 /**
- * Watches a namespace: its Demand, pods and events, and the log of each container from its start.
+ * Watches a namespace: its Demands, pods and events, and the log of each container from its start.
  * So a test waits without polling the cluster, and still has the logs of pods that were deleted.
  */
 import { type ChildProcess, spawn } from "node:child_process";
@@ -33,6 +33,11 @@ interface PodJson {
     readonly initContainerStatuses?: readonly Container[];
     readonly containerStatuses?: readonly Container[];
   };
+}
+
+interface DemandJson {
+  readonly metadata: { readonly name: string };
+  readonly status?: Partial<DemandStatus>;
 }
 
 interface EventJson {
@@ -71,11 +76,18 @@ interface Entry {
 export class Timeline {
   readonly pods = new Map<string, Pod>();
   readonly terms: StoredTerm[] = [];
-  /** The events of the Demand. */
+  /** The events of the Demands. */
   readonly events: EventJson[] = [];
   readonly programLines: ProgramLine[] = [];
   /** The pods whose sidecar has run out of memory or of heap. */
   readonly outOfMemory = new Set<string>();
+  /** The containers that were killed, have failed or were restarted. */
+  readonly failedContainers = new Set<string>();
+  /** The ids of all containers of sidecars, with the names of their pods. */
+  readonly sidecars = new Map<string, string>();
+  /** The status of each Demand, by its name. */
+  readonly statuses = new Map<string, Partial<DemandStatus>>();
+  /** The status of the Demand `asks`, to which `terms` belong too. */
   status: Partial<DemandStatus> = {};
 
   readonly #namespace: string;
@@ -91,8 +103,8 @@ export class Timeline {
     const own = `namespaces/${namespace}`;
     this.#watch<PodJson>(`/api/v1/${own}/pods`, (pod, type) => this.#onPod(pod, type));
     this.#watch<EventJson>(`/api/v1/${own}/events`, (event) => this.#onEvent(event));
-    this.#watch<{ status?: DemandStatus }>(`/apis/spillway.dev/v1alpha1/${own}/demands`, (it) =>
-      this.#onStatus(it.status ?? {}),
+    this.#watch<DemandJson>(`/apis/spillway.dev/v1alpha1/${own}/demands`, (it) =>
+      this.#onDemand(it),
     );
   }
 
@@ -120,16 +132,18 @@ export class Timeline {
       .join("");
   }
 
-  #onStatus(status: Partial<DemandStatus>): void {
-    this.status = status;
+  #onDemand({ metadata: { name }, status = {} }: DemandJson): void {
+    this.statuses.set(name, status);
+    if (name === "asks") this.status = status;
     const { term, conditions = [] } = status;
-    for (const it of conditions) this.note(it.type, `${it.status} ${it.reason}: ${it.message}`);
+    for (const it of conditions)
+      this.note(`${it.type} of ${name}`, `${it.status} ${it.reason}: ${it.message}`);
     if (term === undefined) return;
-    this.terms.push(term);
+    if (name === "asks") this.terms.push(term);
     const { number, primary, backup, queueId, closed } = term;
     const members = [primary, backup].map((it) => (it ? `${it.pod}#${it.incarnation}` : "none"));
     const queue = `queue ${queueId}${closed === true ? ", closed" : ""}`;
-    this.note("TERM", `${number}, primary ${members.join(", backup ")}, ${queue}`);
+    this.note(`TERM of ${name}`, `${number}, primary ${members.join(", backup ")}, ${queue}`);
   }
 
   #onEvent(event: EventJson): void {
@@ -160,9 +174,13 @@ export class Timeline {
     const ending = state.terminated ?? lastState.terminated;
     if (ending !== undefined) this.note(`${name} of ${pod}`, `${ending.reason} ${ending.exitCode}`);
     if (isSidecar && ending?.reason === "OOMKilled") this.outOfMemory.add(pod);
+    if (ending && (ending.exitCode !== 0 || lastState.terminated)) {
+      this.failedContainers.add(`${name} of ${pod}: ${ending.reason} ${ending.exitCode}`);
+    }
     if (containerID === undefined || this.#followed.has(containerID)) return;
     if (state.running === undefined && state.terminated === undefined) return;
     this.#followed.add(containerID);
+    if (isSidecar) this.sidecars.set(containerID.replace("containerd://", ""), pod);
     const args = ["-n", this.#namespace, "logs", pod, "-c", name, "--follow"];
     if (isSidecar) this.#stream([...args, "--timestamps"], (line) => this.#onLog(pod, line));
     else this.#stream(args, (line) => this.#onProgramLine(pod, line));

@@ -49,6 +49,19 @@ function deployment(name: keyof typeof ends, options: Options & ProgramPod): Dep
   };
 }
 
+/** A placement that spreads the producers of each revision evenly. */
+export const spreadOverNodes = {
+  topologySpreadConstraints: [
+    {
+      maxSkew: 1,
+      topologyKey: "kubernetes.io/hostname",
+      whenUnsatisfiable: "DoNotSchedule",
+      labelSelector: { matchLabels: ends.asks },
+      matchLabelKeys: ["pod-template-hash"],
+    },
+  ],
+};
+
 /** Each producer adds 6 items a second. Without `placement`, all run on the far node. */
 export function producers(options: Options): Deployment {
   const node = options.placement === undefined && { node: farNode() };

@@ -1,7 +1,8 @@
 /**
  * `add BYTES COUNT` adds items of that size in batches, and prints the ticket of each that was
  * acknowledged. It stops early if the queue stays full, and its last line is then the refusal.
- * `count` prints how many items are in each state, as JSON.
+ * `count` prints how many items are in each state, as a line of JSON.
+ * Both may be followed by the names of Demands. The default is `asks`.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { call } from "./call.ts";
@@ -11,22 +12,23 @@ interface Entry {
   readonly problem?: { readonly code: string; readonly detail: string };
 }
 
-const [verb = "", bytes = "0", count = "0"] = process.argv.slice(2);
+const [verb = "", ...names] = process.argv.slice(2);
+const [bytes = "0", count = "0"] = verb === "add" ? names.splice(0, 2) : [];
 const item = { request: { name: "x".repeat(Number(bytes)) } };
 const batchItems = Math.min(1_000, Math.ceil(1_000_000 / Number(bytes)));
 /** A sidecar may refuse for a moment, until it has collected its garbage. */
 const maxRefusedBatches = 3;
 
-async function addBatch(length: number): Promise<readonly Entry[]> {
+async function addBatch(demand: string, length: number): Promise<readonly Entry[]> {
   const items = Array.from({ length }, () => item);
-  const path = "/v1/demands/asks/items/batch";
+  const path = `/v1/demands/${demand}/items/batch`;
   const { status, body } = await call({ method: "POST", path, body: { items } });
   return status === 200 ? body.items : [{ problem: body }];
 }
 
-async function add(): Promise<void> {
+async function add(demand: string): Promise<void> {
   for (let left = Number(count), refusedBatches = 0; left > 0; ) {
-    const entries = await addBatch(Math.min(left, batchItems));
+    const entries = await addBatch(demand, Math.min(left, batchItems));
     const tickets = entries.flatMap(({ ticket }) => ticket ?? []);
     process.stdout.write(tickets.map((it) => `${it}\n`).join(""));
     left -= tickets.length;
@@ -40,6 +42,12 @@ async function add(): Promise<void> {
   }
 }
 
-if (verb === "add") await add();
-else process.stdout.write(JSON.stringify((await call({ path: "/v1/demands/asks" })).body.counts));
+async function printCounts(demand: string): Promise<void> {
+  const { body } = await call({ path: `/v1/demands/${demand}` });
+  process.stdout.write(`${JSON.stringify(body.counts ?? {})}\n`);
+}
+
+for (const demand of names.length > 0 ? names : ["asks"]) {
+  await (verb === "add" ? add(demand) : printCounts(demand));
+}
 process.stdout.write("", () => process.exit(0));
