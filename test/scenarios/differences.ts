@@ -32,8 +32,9 @@ export const differences = {
       subject: "finished and dead jobs",
       lacks: "dropped outcomes",
       text:
-        "They stay in their rows for their `maxAge`, however many there are. After that, a " +
-        "lookup of their ids gets `UNKNOWN_TICKET`.",
+        "They stay in their rows for their `maxAge`, however many there are. After that, or " +
+        "after a discard, their ids get `UNKNOWN_TICKET` instead of `OUTCOME_DROPPED`. So " +
+        "`cancel` fails, where the default queue returns false.",
     },
     {
       subject: "size",
@@ -72,6 +73,31 @@ export const differences = {
       subject: "idempotency and unique keys",
       lacks: "merged adds",
       text: "They are checked and recorded, but each add is a job of its own.",
+    },
+    {
+      subject: "order",
+      lacks: "scheduling",
+      text:
+        "Jobs that are due run in the order of their adds. Priorities, ordering keys, fairness " +
+        "keys and holds have no effect on it.",
+    },
+    {
+      subject: "deadlines",
+      lacks: "deadlines",
+      text: "They are checked and recorded, but no job expires.",
+    },
+    {
+      subject: "the Demand's settings",
+      lacks: "manifests",
+      text:
+        "No manifest is read, so any name is a Demand, and there are no limits, no schedules and " +
+        "no backoff. A job that has failed is `ready` for the next run, unless its error has a " +
+        "delay. To limit the attempts of all jobs, set the environment's `max_attempts`.",
+    },
+    {
+      subject: "finished and dead jobs",
+      lacks: "dropped outcomes",
+      text: "They stay until the test ends. The id of a discarded job gets `UNKNOWN_TICKET`.",
     },
     {
       subject: "running jobs",

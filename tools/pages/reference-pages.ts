@@ -276,6 +276,7 @@ ${sections.join("\n")}`;
 export async function referencePages(): Promise<Record<string, string>> {
   return {
     "README.md": pageWithFigures("README.md"),
+    "docs/jobs/testing.md": pageWithDifferences("docs/jobs/testing.md", "python-test-mode"),
     "docs/reference/apps.md": appsPage(made),
     "docs/start/compare.md": pageWithFigures("docs/start/compare.md"),
     "docs/reference/errors.md": errorsPage(),

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from google.protobuf.wrappers_pb2 import StringValue
@@ -44,10 +45,19 @@ def test_adds_are_recorded_and_wait_for_a_run(environment: Environment) -> None:
         (["a"], {"delay_seconds": 60}),
         ("b", {"ordering_key": "b"}),
     ]
-    assert not ticket.done()
     environment.run()
+    assert not ticket.done()
+    environment.advance(60)
     assert ticket.done() and ticket.result() == threading.get_ident()
     assert [it.state for it in environment.added("orders")] == ["ready"]
+
+
+def test_each_sort_of_add_is_refused_as_by_a_sidecar(environment: Environment) -> None:
+    with pytest.raises(spillway.AddManyError, match="INVALID_ARGUMENT"):
+        mails.add_many(["mail", "no kind"], each=lambda it: {"kind": it})
+    with pytest.raises(spillway.SpillwayError, match="INVALID_ARGUMENT"):
+        mails.add_in_transaction(Mock(["cursor"]), "late", delay_seconds=2, deadline_seconds=1)
+    assert [it.request for it in environment.added(mails)] == ["mail"]
 
 
 def test_an_environment_sees_only_its_own_items(environment: Environment) -> None:
@@ -166,7 +176,7 @@ def test_a_chain_of_items_ends_at_a_delay_or_raises(
     environment.workers.append(worker_of(MAIL, lambda it: mails.add(it, delay_seconds=it).id))
     mails.add(1)
     environment.run()
-    assert [it.state for it in environment.added(mails)] == ["done", "ready"]
+    assert [it.state for it in environment.added(mails)] == ["done", "delayed"]
     mails.add(0)
     with pytest.raises(RuntimeError):
         environment.run()

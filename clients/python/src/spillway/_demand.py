@@ -285,6 +285,8 @@ class _Demand(Generic[Request, Result]):
             parameters = parameters_of(connection, self.name, request, cast(pb.Add, entry.add))
             if _Demand._stand_in is not None:
                 self._producer().add(entry)
+                if isinstance(entry.end, SpillwayError):
+                    raise entry.end
                 traced.ticket = entry.ticket
             yield parameters, traced
 

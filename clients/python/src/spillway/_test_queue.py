@@ -14,9 +14,10 @@ from typing import Any, cast
 from spillway._add_options import AddOptions
 from spillway._awaitables import await_in_thread, resolve
 from spillway._demand import _Demand
-from spillway._errors import SpillwayError
+from spillway._errors import SpillwayError, refusing_arguments
 from spillway._items import Outcome, read_outcome
 from spillway._producer import Call, Entry
+from spillway._test_checks import check_add, check_bulk, check_list
 from spillway.app.v1 import work_pb2 as pb
 
 _MAX_PAGE_ITEMS = 1_000
@@ -32,7 +33,7 @@ class AddedItem:
         options: The options of the add that were not None, except for `watch`.
         batch_id: The batch that has added it, or None.
         state: One of the states of `ItemStatus`. It is `ready` while it waits for a run, and
-            `delayed` while it sleeps.
+            `delayed` while it waits for the clock.
         attempts: The attempts that have begun. Each end of a sleep begins one.
         outcome: None until the item has finished.
     """
@@ -57,7 +58,11 @@ class AddedItem:
         self._generation = self._wake_epoch_ms = 0
         # Progress restarts the first count, but not the second.
         self._failed_attempts = self._all_failures = 0
-        self._is_discarded = False
+        self._is_discarded = self._is_retry = False
+
+    def _wait(self, now_epoch_ms: int, delay_ms: int, *, is_retry: bool = False) -> None:
+        self.state = "delayed" if delay_ms > 0 else "ready"
+        self._wake_epoch_ms, self._is_retry = now_epoch_ms + delay_ms, is_retry
 
     def _end(self, state: str, now_epoch_ms: int, **kind: Any) -> object:
         """Calls `on_outcome`. Returns an awaitable if that has not finished."""
@@ -72,7 +77,7 @@ class AddedItem:
         return await_in(context, returned) if inspect.isawaitable(returned) else None
 
     def _redrive(self, restarts: bool) -> None:
-        self.state, self.outcome, self._entry, self._failure = "ready", None, Entry(None), None
+        self.state, self.outcome, self._entry = "ready", None, Entry(None)
         self._entry.ticket, self._run = self.ticket, self._run + 1
         self.attempts = self._failed_attempts = self._all_failures = 0
         if restarts:
@@ -113,23 +118,31 @@ class Queues:
         self.paused: set[str] = set()
         self._batches: dict[tuple[str, str], pb.Batch] = {}
 
-    def add(self, demand: _Demand[Any, Any], entry: Entry, batch_id: str | None = None) -> None:
-        add, entry.add, entry.ticket = cast(pb.Add, entry.add), None, secrets.token_urlsafe(16)
-        request = demand._contract.decode_request(add.request)
+    def new_item(
+        self, demand: _Demand[Any, Any], entry: Entry, batch_id: str | None = None
+    ) -> AddedItem:
+        """Raises the refusal. The caller appends the item to `items`."""
+        add, entry.add, now_epoch_ms = cast(pb.Add, entry.add), None, self.now_epoch_ms
         options = cast(AddOptions, {k: v for k, v in entry.options.items() if v is not None})
         options.pop("watch", None)
-        self.items.append(
-            AddedItem(
-                entry.ticket, request, options, demand, entry, add, self.now_epoch_ms, batch_id
-            )
-        )
+        delay_seconds = options.get("delay_seconds") or 0
+        # The real time has gone on since the clock was set, and `datetime.now()` is no delay.
+        if (run_at := options.get("run_at")) and run_at.timestamp() > time.time():
+            delay_seconds = max(0, run_at.timestamp() - now_epoch_ms / 1000)
+        with refusing_arguments():
+            check_add(options, delay_seconds)
+        entry.ticket = secrets.token_urlsafe(16)
+        request = demand._contract.decode_request(add.request)
+        item = AddedItem(entry.ticket, request, options, demand, entry, add, now_epoch_ms, batch_id)
+        item._wait(now_epoch_ms, round(delay_seconds * 1000))
+        return item
 
     def find(self, name: str, ticket: str) -> AddedItem | None:
         item = next((it for it in reversed(self.items) if it.ticket == ticket), None)
         return item if item and item._demand.name == name and not item._is_discarded else None
 
     def move_clock(self, epoch_ms: int) -> None:
-        """Wakes the items whose sleep has ended by then."""
+        """Wakes the items whose delay has ended by then."""
         self.now_epoch_ms = max(self.now_epoch_ms, epoch_ms)
         for item in self.items:
             if item.state == "delayed" and item._wake_epoch_ms <= self.now_epoch_ms:
@@ -183,6 +196,8 @@ class Queues:
         )
 
     def _list(self, name: str, query: pb.ListItems) -> pb.ItemPage:
+        with refusing_arguments():
+            check_list(query)
         page = pb.ItemPage()
         for index in range(int(query.cursor or 0), len(self.items)):
             if self._matches(item := self.items[index], name, query.filter):
@@ -194,28 +209,23 @@ class Queues:
 
     def _bulk(self, name: str, bulk: pb.Bulk) -> pb.BulkSlice:
         action, fields = bulk.action, [it.name for it, _ in bulk.filter.ListFields()]
-        if action != "count" and not (fields or bulk.all):
-            message = f"The filter is empty. Name what to {action}, or confirm it with all."
-            raise SpillwayError("INVALID_ARGUMENT", message)
-        for given, value in bulk.filter.ListFields():
-            is_label = given.name in ("kind", "fairness_key")
-            if is_label and value == "" and action != "count" and not bulk.all:
-                raise SpillwayError(
-                    "INVALID_ARGUMENT",
-                    f"{given.name} is empty, which would {action} the items without one. "
-                    "Give it a value, or confirm it with all.",
-                )
+        with refusing_arguments():
+            check_bulk(bulk)
         if action == "cancel" and fields == ["batch"] and not bulk.HasField("limit"):
             self._seal(name, bulk.filter.batch)
         items = [it for it in self.items if self._matches(it, name, bulk.filter)]
-        if action != "count":
-            cancels = action == "cancel"
-            items = [it for it in items if (it.outcome is None if cancels else it.state == "dead")]
-            items = items[: bulk.limit] if bulk.HasField("limit") else items
+        if action == "cancel":
+            items = [it for it in items if it.outcome is None]
+        elif action != "count":
+            wakes = bulk.filter.state == "delayed"
+            items = [it for it in items if (it._is_retry if wakes else it.state == "dead")]
+        items = items[: bulk.limit] if bulk.HasField("limit") else items
         counts = Counter(it.state for it in items)
         for item in items:
             if action == "cancel":
                 self._cancel(item)
+            elif action == "redrive" and item.state == "delayed":
+                item.state = "ready"
             elif action == "redrive":
                 item._redrive(bulk.restart)
             elif action == "discard":
@@ -240,8 +250,8 @@ class Queues:
         if any(it.HasField("idempotency_key") or it.HasField("unique_key") for it in page.items):
             message = "An item of a batch has no idempotency key and no unique key. Leave it out."
             raise SpillwayError("INVALID_ARGUMENT", message)
-        for add, own in zip(page.items, options, strict=True):
-            self.add(demand, Entry(add, options=own), call.id)
+        entries = [Entry(add, options=own) for add, own in zip(page.items, options, strict=True)]
+        self.items += [self.new_item(demand, entry, call.id) for entry in entries]
         record.pages, record.added = record.pages + 1, record.added + count
         record.cursor, record.is_sealed = page.next, not page.HasField("next")
 

@@ -1,6 +1,6 @@
 """Tests an application without a sidecar: it records adds, and runs functions in this process.
 
-Only sleeps and batches follow its clock. Keys, priorities, deadlines and limits have no effect.
+Delays, sleeps and batches follow its clock. Keys, priorities, deadlines and limits have no effect.
 """
 
 import asyncio
@@ -75,7 +75,7 @@ class Environment:
 
     @property
     def now(self) -> datetime:
-        """The time of the clock that sleeps and batches use. `time.time` is not changed."""
+        """The time of the clock that delays and sleeps use. `time.time` is not changed."""
         return datetime.fromtimestamp(self._queues.now_epoch_ms / 1000, UTC)
 
     def added(self, demand: Demand[Any, Any] | AsyncDemand[Any, Any] | str) -> list[AddedItem]:
@@ -92,10 +92,10 @@ class Environment:
         return crash
 
     def run(self) -> None:
-        """Makes one attempt at each waiting item that has a worker, in this thread.
+        """Makes one attempt at each ready item that has a worker, in this thread.
 
-        It also runs the items that those add, unless they have a delay or `run_at`. The clock
-        stands still, so an item that sleeps does not run.
+        It also runs the items that those add. The clock stands still, so an item that is delayed
+        or sleeps does not run.
 
         Raises:
             Exception: The first that a function has raised, other than `RejectError`. The other
@@ -137,7 +137,7 @@ class Environment:
                 return
 
     def _finish(self, item: AddedItem) -> Flow[None]:
-        """Runs an item and its batches to their end, and skips the time for which they sleep."""
+        """Runs an item and its batches to their end, and skips the time for which they wait."""
         name = item._demand.name
         for _ in range(_MAX_AWAITED_ATTEMPTS):
             if item.state == "delayed":
@@ -170,10 +170,9 @@ class Environment:
             added_count += index >= old_count and item.batch_id is None
             if added_count > _MAX_ADDED_IN_RUN:
                 raise RuntimeError(f"One run has added {_MAX_ADDED_IN_RUN} items. Is it endless?")
-            is_later = index >= old_count and (item._add.delay_ms or item._add.run_at_epoch_ms)
             is_new = index < old_count or item.attempts == 0
             is_ready = item.state == "ready" and item._demand.name not in self._queues.paused
-            if is_ready and is_new and not is_later and self._runner(item):
+            if is_ready and is_new and self._runner(item):
                 yield item
 
     def _runner(self, item: AddedItem) -> "_Runner | None":
@@ -259,8 +258,8 @@ class _Runner(_WorkStream):
             settled = pb.Settle(fail=pb.Fail(error=error))
         if settled.HasField("complete"):
             return item._end("done", now_epoch_ms, result=settled.complete)
-        item._wake_epoch_ms = now_epoch_ms + settled.sleep.delay_ms
-        item.state = "delayed" if settled.sleep.delay_ms else "ready"
+        delay_ms = settled.sleep.delay_ms or settled.fail.delay_ms
+        item._wait(now_epoch_ms, delay_ms, is_retry=settled.HasField("fail"))
         if settled.HasField("sleep") or settled.fail.HasField("hold_key_ms"):
             return None
         item._failed_attempts += 1
@@ -317,7 +316,10 @@ class _Recorder:
         return False
 
     def add(self, entry: Entry) -> None:
-        self._queues.add(self._demand, entry)
+        try:
+            self._queues.items.append(self._queues.new_item(self._demand, entry))
+        except SpillwayError as refusal:
+            entry.end = refusal
 
     def watch(self, ticket: str, known: Entry | None) -> Entry:
         if item := self._queues.find(self._demand.name, ticket):

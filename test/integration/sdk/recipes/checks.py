@@ -52,7 +52,7 @@ def test_entries_and_edits_have_their_keys(spillway_environment):
     ledger.book({"id": "1", "account": "ann"})
     search.document_changed("7")
     spillway_environment.workers.extend([ledger.worker, search.worker])
-    spillway_environment.run()
+    spillway_environment.advance(5)
     [entry] = spillway_environment.added(ledger.ledger)
     [edit] = spillway_environment.added(search.reindex)
     assert entry.options == {"ordering_key": "ann", "idempotency_key": "1"}
@@ -79,7 +79,7 @@ def test_a_digest_adds_the_next(spillway_environment):
     digests.subscribers.add("ann")
     digests.schedule("ann", run_at)
     spillway_environment.workers.append(digests.worker)
-    spillway_environment.run()
+    spillway_environment.advance(86_400)
     [_, following] = spillway_environment.added(digests.digests)
     assert abs(following.options["run_at"] - run_at - timedelta(weeks=1)) < timedelta(seconds=1)
     assert digests.sent == ["ann"]
