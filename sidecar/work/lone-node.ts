@@ -13,6 +13,7 @@ export function createLoneNode(
     NodeComponents,
     "clock" | "wallClock" | "timers" | "onIncompatible" | "onQueueRan"
   >,
+  random = { next: () => 1 - Number.EPSILON },
 ): Node {
   const common = {
     ...components,
@@ -22,7 +23,7 @@ export function createLoneNode(
       nodeId: "test",
       incarnation: ++lastIncarnation,
     },
-    random: { next: () => 1 - Number.EPSILON },
+    random,
     logger: silentLogger,
   };
   const dial = () => Promise.reject(new Error("this node has no peers"));

@@ -64,7 +64,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   postgres: [
     "npm run torture -- postgres",
     "npm run torture -- postgres --kills 20 --without-fence | grep 'its result was stored'",
-    "POSTGRES_PROGRAMS=$NEWEST_POSTGRES/bin npm run test:programs -- postgres/ clients/contract",
+    "POSTGRES_PROGRAMS=$NEWEST_POSTGRES/bin npm run test:programs -- postgres/ scenarios/postgres",
   ],
   newsletter: ["npm run torture -- newsletter", "npm run torture -- newsletter --postgres"],
   soak: [

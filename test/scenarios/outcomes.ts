@@ -1,6 +1,6 @@
 /** The ways in which an item ends, and what its producer and its worker learn. */
 import { expect } from "vitest";
-import { hourMs, Subject } from "./rig/scenario.ts";
+import { forged, hourMs, refusalOf, reject, Subject } from "./rig/scenario.ts";
 
 export const outcomes = new Subject("outcomes");
 
@@ -61,10 +61,41 @@ outcomes.scenario(
   },
 );
 
-outcomes.scenario("an outcome outlives its pod", { needs: ["restart"] }, async (queue) => {
-  const id = await queue.addInSql({ hang: true, result: 1 });
-  await queue.finish(id);
-  await queue.result(id);
-  await queue.restart(hourMs / 2);
-  expect(await queue.result(id)).toEqual({ result: 1 });
+outcomes.scenario(
+  "the error of the Demand's last attempt is the outcome",
+  { spec: { retry: { maxAttempts: 2 } } },
+  async (queue) => {
+    const ending = await queue.result(await queue.add({ failures: 2 }));
+    expect(ending).toMatchObject({ error: { code: "NOT_YET", retryable: true } });
+    expect(queue.events("started")).toHaveLength(2);
+  },
+);
+
+outcomes.scenario("cancel changes nothing after the end", async (queue) => {
+  const ids = [await queue.addEnded(), await queue.addEnded({ reject })];
+  for (const id of ids) expect(await queue.cancel(id)).toBe(false);
+  expect(await queue.counts()).toEqual({ done: 1, dead: 1 });
+});
+
+outcomes.scenario(
+  "a lookup has the state, the attempts, and a dead item's request",
+  async (queue) => {
+    const dead = await queue.addEnded({ reject }, { kind: "mail" });
+    const done = await queue.addEnded({ failures: 1 });
+    expect([await queue.lookup(dead), await queue.lookup(done)]).toMatchObject([
+      { id: dead, state: "dead", kind: "mail", attempts: 1, request: { reject } },
+      { id: done, state: "done", attempts: 2, failedAttempts: 1 },
+    ]);
+    expect((await queue.lookup(done))?.request).toBeUndefined();
+  },
+);
+
+outcomes.scenario("an id is of no use without its secret", async (queue) => {
+  for (const id of [await queue.add({}, { delayMs: hourMs }), await queue.addEnded()].map(forged)) {
+    expect(await queue.lookup(id)).toBeUndefined();
+    expect(await queue.result(id)).toEqual({ system: "UNKNOWN_TICKET" });
+    expect(await refusalOf(queue.cancel(id))).toBe("UNKNOWN_TICKET");
+    expect(await queue.cancelMany({ ids: [id] })).toEqual({ changed: 0 });
+  }
+  expect(await queue.counts()).toEqual({ delayed: 1, done: 1 });
 });

@@ -2,20 +2,49 @@
  * The scenarios say what a queue does, as a program sees it through a public client. Each has a
  * Demand and a worker of its own, and runs on every store. If stores differ, repair one, or add the
  * difference to differences.ts.
+ *
+ * `npm test` runs them on a virtual clock, in engine.test.ts and pglite.test.ts. The files of
+ * test/integration/scenarios run them through HTTP and both clients on real sidecars with a real
+ * server, and in Python's test mode. rig/queue.ts has all that a scenario can do.
  */
 import { describe, test } from "vitest";
+import { batches } from "./batches.ts";
+import { changes } from "./changes.ts";
+import { failover } from "./failover.ts";
+import { filters } from "./filters.ts";
 import { keys } from "./keys.ts";
+import { options } from "./options.ts";
+import { order } from "./order.ts";
 import { outcomes } from "./outcomes.ts";
+import { retention } from "./retention.ts";
 import { runScenario, type Target } from "./rig/scenario.ts";
+import { statements } from "./statements.ts";
+import { steps } from "./steps.ts";
+import { times } from "./times.ts";
+import { window } from "./window.ts";
 
-export const subjects = [outcomes, keys];
+export const subjects = [
+  outcomes,
+  keys,
+  options,
+  order,
+  times,
+  filters,
+  changes,
+  steps,
+  batches,
+  retention,
+  failover,
+  window,
+  statements,
+];
 
 /** Declares a test for each scenario that the target can run. */
 export function testScenarios(target: Target): void {
   for (const subject of subjects) {
     const scenarios = subject.scenariosFor(target);
     if (scenarios.length === 0) continue;
-    describe(subject.name, () => {
+    describe(subject.name, { concurrent: target.isConcurrent === true }, () => {
       for (const it of scenarios) test(it.title, () => runScenario(it, target));
     });
   }

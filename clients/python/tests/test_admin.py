@@ -1,4 +1,4 @@
-"""Counts, lists, pauses and bulk calls. The test environment must respond as a sidecar does."""
+"""Counts, lists, pauses and bulk calls. test/scenarios has what all clients share."""
 
 import asyncio
 from collections.abc import Callable, Iterator
@@ -11,13 +11,8 @@ from rig import Rig, eventually
 
 from spillway import (
     Demand,
-    Failure,
-    ItemCounts,
-    RedriveResult,
-    RejectError,
     SpillwayError,
     Worker,
-    current_attempt,
 )
 from spillway._admin import Admin
 from spillway._flows import Flow, run
@@ -41,26 +36,6 @@ def queue(request: pytest.FixtureRequest, rig: Rig) -> Iterator[Queue]:
         yield Queue(Demand("jobs"), worker.capability("jobs"))
 
 
-def test_a_filter_selects_what_is_counted_listed_and_cancelled(queue: Queue) -> None:
-    demand = queue.demand
-    ids = [it.id for it in demand.add_many(range(5), kind="mail", fairness_key="ann")]
-    other = demand.add("other")
-    first = demand.list(kind="mail", limit=3)
-    second = demand.list(kind="mail", limit=3, cursor=first.next, state=None)
-    assert [(it.id, it.request) for it in first.items + second.items] == list(
-        zip(ids, range(5), strict=True)
-    )
-    assert (first.items[0].kind, second.next) == ("mail", None)
-    assert first.items[0].fairness_key == "ann"
-    assert [it.id for it in demand.list(kind="").items] == [other.id]
-    assert demand.cancel_many(older_than_seconds=3600).changed == 0
-    assert demand.cancel_many(ids=ids[:1]).changed == 1
-    assert demand.cancel_many(fairness_key="ann", limit=2).changed == 2
-    assert demand.counts() == ItemCounts(3, 0, 0, 0, 0, 3, 0)
-    assert demand.cancel_many(kind="", all=True).changed == 1
-    assert demand.cancel_many(all=True).changed == 2
-
-
 @pytest.mark.parametrize("name", ["idempotency_key", "unique_key", "ordering_key"])
 def test_a_key_selects_its_items_of_all_kinds(queue: Queue, name: str) -> None:
     def key(value: str | None) -> dict[str, Any]:
@@ -80,10 +55,6 @@ def test_a_key_selects_its_items_of_all_kinds(queue: Queue, name: str) -> None:
 def test_a_doubtful_filter_changes_nothing(queue: Queue) -> None:
     queue.demand.add(None, kind="mail")
     doubtful: list[dict[str, Any]] = [
-        {},
-        {"all": False},
-        {"kind": ""},
-        {"kind": "mail", "fairness_key": ""},
         {"kind": "mail", "batch_id": None},
         {"kind": "mail", "ids": []},
         {"ids": "one"},
@@ -95,25 +66,6 @@ def test_a_doubtful_filter_changes_nothing(queue: Queue) -> None:
     with pytest.raises(TypeError, match="knid"):
         queue.demand.cancel_many(all=True, knid="other")  # type: ignore[call-arg]
     assert queue.demand.counts().ready == 1
-
-
-def test_a_redrive_keeps_the_steps_unless_it_restarts(queue: Queue) -> None:
-    demand, keys = queue.demand, list[str]()
-
-    def work(_: None) -> None:
-        current_attempt().step("a", keys.append)
-        raise RejectError("BAD", "It is bad.")
-
-    queue.work(work)
-    id = demand.add(None).id
-    for restart in (None, False, True):
-        if restart is not None:
-            assert demand.redrive_many(code="BAD", restart=restart) == RedriveResult(1, 0, False)
-        with pytest.raises(SpillwayError, match="BAD"):
-            demand.result(id)
-    assert keys == [f"{id}.0.a", f"{id}.1.a"]
-    assert [it.failure for it in demand.list(state="dead").items] == [Failure("BAD", "It is bad.")]
-    assert (demand.discard_many(all=True).changed, demand.counts().dead) == (1, 0)
 
 
 def test_a_paused_demand_starts_no_item(queue: Queue) -> None:

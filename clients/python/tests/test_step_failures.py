@@ -134,17 +134,6 @@ def test_a_saved_failure_kills_the_job_and_a_redrive_forgets_only_that(
     assert story.ran == ["handled", "bad", "clean", "notify", "bad"]
 
 
-def test_a_fallback_that_fails_is_retried(story: Story) -> None:
-    def work(_: None) -> None:
-        try:
-            current_attempt().step("first", story.fails)
-        except StepError:
-            current_attempt().step("second", story.fails)
-
-    story.run(work)
-    assert story.ran == ["first", "second", "second", "second"]
-
-
 def test_a_last_attempt_that_has_saved_a_failure_stays_the_last(story: Story) -> None:
     def work(_: None) -> None:
         job = current_attempt()

@@ -1,11 +1,10 @@
 /**
  * Kinds, filters, checkpoints and batches in a real PostgreSQL, through gRPC. Each test has a
- * Demand of its own. ../clients/contract.test.ts has what all durabilities promise.
+ * Demand of its own. test/scenarios has all that one pod and one session can show.
  */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { Capability, Demand, type WorkContext } from "../../../clients/typescript/index.ts";
 import { Program } from "../../../clients/typescript/program.ts";
-import { batchLimits } from "../../../sidecar/work/core/batch-id.ts";
 import { eventually } from "../../support/eventually.ts";
 import { GrpcCall, grpcClient, produce, work } from "../../support/grpc-client.ts";
 import type { Json } from "../../support/manifests.ts";
@@ -16,15 +15,9 @@ import { skipUnless } from "../../support/skip-unless.ts";
 const demands = {
   kinds: {},
   many: {},
-  filters: {},
   backlog: {},
   steps: {},
-  paused: {},
   pages: {},
-  ends: {},
-  sealed: {},
-  nested: {},
-  huge: {},
   family: {},
   idle: { retention: { maxAge: "10s" } },
 };
@@ -139,14 +132,6 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     await server.remove();
   });
 
-  test("a batch refuses the page that its counts cannot hold", async () => {
-    const [{ page }, id] = [producer("huge"), "1.parent.0.huge"];
-    await page(id, 0, [{}], "a");
-    await sql("update spillway.batches set added = $1 where id = $2", batchLimits.size - 1, id);
-    expect(await page(id, 1, [{}], "b")).toMatchObject({ added: batchLimits.size });
-    expect(await page(id, 2, [{}])).toMatchObject({ code: "PAYLOAD_TOO_LARGE" });
-  });
-
   test("both sorts of add carry a kind and a limit of attempts", async () => {
     const [{ stream }, { next, settle }] = [producer("kinds"), worker("kinds")];
     await add("kinds", 1, "kind => 'resize', max_attempts => 1");
@@ -168,43 +153,6 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     const kinds = delayed.map((it) => ({ counts: { delayed: it } }));
     await expectSoon(() => reportOf("many"), { kinds });
     expect((await reportOf("many")).kinds.at(-1).name).toBe("other");
-  });
-
-  test("each field of a filter selects rows, and a ticket needs its secret", async () => {
-    const [{ list, bulk, call }, { next, settle }] = [producer("filters"), worker("filters")];
-    const client = await server.poolOf("shop").connect();
-    onTestFinished(() => client.release());
-    await client.query("begin");
-    const old: string = (await client.query("select spillway.add('filters', '{}')")).rows[0].add;
-    await client.query(`update spillway.items set recorded_at = now() - interval '1 hour'
-      where id = currval('spillway.ids'); commit`);
-    const [retried] = await add("filters", 1, "kind => 'mail'");
-    settle(await next(), { case: "sleep", value: { delayMs: 600_000 } });
-    const error = { code: "BUSY", message: "later", retryable: true };
-    settle(await next(), { case: "fail", value: { error, delayMs: 600_000 } });
-    const [keyed] = await add("filters", 1, "kind => 'mail', fairness_key => 'shop'");
-    await expectSoon(
-      () => list({ state: "delayed" }),
-      [{ request }, { failure: { code: "BUSY" } }],
-    );
-    const forged = `${old.slice(0, -4)}${old.at(-4) === "A" ? "B" : "A"}${old.slice(-3)}`;
-    const cases: [Json, unknown[]][] = [
-      [{ kind: "mail" }, [retried, keyed]],
-      [{ kind: "" }, [old]],
-      [{ fairnessKey: "" }, [old, retried]],
-      [{ code: "BUSY" }, [retried]],
-      [{ olderThanMs: 600_000 }, [old]],
-      [{ tickets: [forged, keyed] }, [keyed]],
-    ];
-    for (const [filter, tickets] of cases) {
-      expect(ticketsOf(await list(filter)), JSON.stringify(filter)).toEqual(tickets);
-      expect(await bulk("count", filter), JSON.stringify(filter)).toBe(tickets.length);
-    }
-    expect(await bulk("cancel", { tickets: [forged] })).toBe(0);
-    expect(await bulk("redrive", { state: "delayed" })).toBe(1);
-    expect(await call("lookup", old)).toMatchObject({ state: "delayed" });
-    expect(ticketsOf([await next(), await next()])).toContain(retried);
-    expect(await bulk("cancel", { code: "BUSY" })).toBe(1);
   });
 
   test("slices cover the rows that existed at the first, however far apart they are", async () => {
@@ -280,16 +228,6 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     expect((await nodes.call("b", `GET /v1/items/${id}`)).batches).toEqual(batches);
   });
 
-  test("a pause outlives a failover", async () => {
-    const { call } = producer("paused");
-    expect(await call("setPaused", true)).toBe(true);
-    await failOver("paused");
-    expect(await reportOf("paused")).toMatchObject({ paused: true, pauses: [{ by: "call" }] });
-    expect(await call("setPaused", false)).toBe(true);
-    await failOver("paused");
-    expect(await reportOf("paused")).toMatchObject({ paused: false });
-  });
-
   test("a page is added once, whole or not at all, also by senders that race", async () => {
     const [a, b, id] = [producer("pages"), producer("pages", "b"), "1.parent.0.send"];
     expect(await a.call("batch", { id })).toMatchObject({ isKnown: false, open: 0 });
@@ -310,51 +248,6 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     expect(await a.page(id, 2, [])).toMatchObject({ pages: 3, isSealed: true });
     expect(await a.page(id, 3, [{}])).toMatchObject({ pages: 3, added: 3 });
     expect(await a.bulk("count", { batch: id })).toBe(3);
-  });
-
-  test("a batch counts each child once, through a redrive, a discard and a failover", async () => {
-    const [{ page, call, bulk }, { next, settle }] = [producer("ends"), worker("ends")];
-    const id = "1.parent.0.send";
-    const expectBatch = (counts: Json) => expectSoon(() => call("batch", { id }), counts);
-    const later = [
-      { kind: "later", delayMs: 600_000n },
-      { priority: 0, deadlineMs: 1n },
-    ];
-    await page(id, 0, [{}, { kind: "again" }, { kind: "never" }, ...later]);
-    const items = [await next(), await next(), await next()];
-    expect(items[0]).toMatchObject({ batch: id });
-    for (const [at, it] of items.entries()) settle(it, at === 0 ? completion : rejection);
-    await expectBatch({ added: 5, open: 1, done: 1, dead: 2, expired: 1 });
-    await failOver("ends");
-    await bulk("redrive", { batch: id, kind: "again" });
-    await bulk("discard", { batch: id });
-    await bulk("cancel", { batch: id, kind: "later" });
-    expect(await call("batch", { id })).toMatchObject({ open: 1, dead: 1, cancelled: 1 });
-    settle(await next(), completion);
-    await expectBatch({ open: 0, done: 2, dead: 1, cancelled: 1, expired: 1, wasCancelled: false });
-    expect(await sql("select from spillway.records")).toEqual([]);
-  });
-
-  test("cancelling a batch seals it, even before its first page, but not after its end", async () => {
-    const { page, call, bulk } = producer("sealed");
-    const [open = "", early = "", ended = ""] = ["a", "b", "c"].map((it) => `1.parent.0.${it}`);
-    await page(open, 0, [{}, {}], "2");
-    await page(ended, 0, []);
-    for (const batch of [open, early, ended]) await bulk("cancel", { batch });
-    const sealed = { isSealed: true, wasCancelled: true, open: 0 };
-    expect(await page(open, 1, [{}])).toMatchObject({ ...sealed, added: 2, cancelled: 2 });
-    expect(await page(early, 0, [{}])).toMatchObject({ ...sealed, added: 0 });
-    expect(await call("batch", { id: ended })).toMatchObject({ wasCancelled: false });
-  });
-
-  test("a page with the ordering key of an ancestor is refused", async () => {
-    const { page, list } = producer("nested");
-    const batch = `1.${(await add("nested", 1, "ordering_key => 'account'"))[0]}.0.send`;
-    await page(batch, 0, [{}]);
-    const id = `2.${(await list({ batch }))[0].ticket}.0.send`;
-    const refusal = await page(id, 0, [{}, { orderingKey: "account" }]);
-    expect(refusal).toMatchObject({ code: "INVALID_ARGUMENT" });
-    expect(await page(id, 0, [{ orderingKey: "other" }])).toMatchObject({ added: 1 });
   });
 
   test("an idle batch is reported while it has open rows, and else is deleted in time", async () => {

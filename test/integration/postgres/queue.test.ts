@@ -1,6 +1,6 @@
 /**
  * Queues in a real PostgreSQL, on two sidecars of `spillway run` and a worker's. Each test has a
- * Demand of its own. ../clients/contract.test.ts has what all durabilities promise.
+ * Demand of its own. test/scenarios has all that one pod and one session can show.
  */
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -18,11 +18,9 @@ const demands = {
   typed: { contract: demandManifest().spec.contract },
   fair: {},
   ordered: {},
-  limited: { maxRunning: { perKey: 1 } },
   overdue: {},
   dead: {},
   large: {},
-  heavy: { queue: { maxBytes: "1Mi" } },
   paused: { paused: true },
   locked: {},
   changed: { contract: { ...demandManifest().spec.contract, response: "images.v1.Unused" } },
@@ -160,13 +158,6 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     expect([first.ticket, ...(await work("ordered", 18))]).toEqual(tickets.toSpliced(1, 1));
   });
 
-  test("a key at its limit does not hide the keys behind its backlog", async () => {
-    await add("limited", 3_000, "fairness_key => 'a'");
-    expect(await pull("limited", 8)).toHaveLength(1);
-    const [other] = await add("limited", 1, "fairness_key => 'b'");
-    expect(await pull("limited", 7)).toMatchObject([{ ticket: other }]);
-  });
-
   test("a row outside the window expires at its deadline, and a delayed one becomes due", async () => {
     await add("overdue", 2_500, "deadline_at => clock_timestamp() + interval '2 s'");
     await expectCounts("overdue", { ready: 0, expired: 2_500 });
@@ -195,19 +186,6 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
       "select spillway.add('large', to_jsonb(repeat('x', 9000000))) as id from generate_series(1, 3)",
     );
     expect(await work("large", 3)).toEqual(rows.map(({ id }) => id));
-  });
-
-  test("running items count for the bytes of the window", async () => {
-    await sql(
-      "select spillway.add('heavy', to_jsonb(repeat('x', 600000))) from generate_series(1, 8)",
-    );
-    const running = [];
-    for (let next = await pull("heavy"); next.length > 0; next = await pull("heavy", 1, "1s")) {
-      running.push(...next);
-    }
-    expect(running.length).toBeLessThanOrEqual(4);
-    for (const item of running) await settle(item);
-    await work("heavy", 8 - running.length);
   });
 
   test("a paused Demand takes adds and starts none, and the console lists its rows", async () => {

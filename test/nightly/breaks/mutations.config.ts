@@ -1,11 +1,23 @@
-/** Runs unit tests with the mutation that `MUTATION` names, if any. No file is changed. */
-import { join } from "node:path";
+/** Runs tests with the mutation that `MUTATION` names, if any. No file is changed. */
+import { basename, join } from "node:path";
 import { defineConfig } from "vitest/config";
-import { brokenSource } from "../../sim/breaks/install-break.ts";
+import { brokenSource, type SourceEdit } from "../../sim/breaks/install-break.ts";
 import { mutations } from "./mutations.ts";
 
 const root = join(import.meta.dirname, "../../..");
 const mutation = mutations.find(({ name }) => name === process.env["MUTATION"]);
+const edit = mutation?.file.endsWith(".sql") ? editOfSchema(mutation) : mutation;
+
+/** SQL is not imported, so the module that reads it gets the damaged text. */
+function editOfSchema(ofSql: SourceEdit): SourceEdit {
+  const [name, text] = [basename(ofSql.file, ".sql"), JSON.stringify(brokenSource(ofSql))];
+  const from = "const sql = ";
+  return {
+    file: "sidecar/work/postgres/schema.ts",
+    from,
+    to: `${from}name === "${name}" ? ${text} : `,
+  };
+}
 
 export default defineConfig({
   root,
@@ -13,14 +25,15 @@ export default defineConfig({
     {
       name: "mutation",
       enforce: "pre",
-      load: (id) => (mutation && id === join(root, mutation.file) ? brokenSource(mutation) : null),
+      load: (id) => (edit && id === join(root, edit.file) ? brokenSource(edit) : null),
     },
   ],
   test: {
-    include: ["test/unit/**/*.test.ts", "test/conformance/session-stores.test.ts"],
+    include: mutations.map(({ checker }) => checker),
     setupFiles: ["test/support/property-setup.ts"],
     // The cache goes by the file on disk, so it would mix up mutated and unmutated modules.
     fsModuleCache: false,
     testTimeout: 60_000,
+    hookTimeout: 120_000,
   },
 });

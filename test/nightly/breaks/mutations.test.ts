@@ -1,10 +1,10 @@
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { brokenSource } from "../../sim/breaks/install-break.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-import { mutations } from "./mutations.ts";
+import { type Mutation, mutations } from "./mutations.ts";
 
 const vitest = join(import.meta.dirname, "../../../node_modules/vitest/vitest.mjs");
 const config = join(import.meta.dirname, "mutations.config.ts");
@@ -14,10 +14,20 @@ interface Report {
   readonly testResults: { assertionResults: { failureMessages: string[] }[] }[];
 }
 
-function runUnitFile(file: string, mutation = "") {
+/** Python finds a damaged copy of the client before the checkout's. */
+function pythonVariables(mutation?: Mutation) {
+  if (mutation?.file.endsWith(".py") !== true) return {};
+  const [copy, sources] = [temporaryFolder(), "clients/python/src"];
+  cpSync(join(import.meta.dirname, "../../..", sources), join(copy, sources), { recursive: true });
+  writeFileSync(join(copy, mutation.file), brokenSource(mutation));
+  return { PYTHONPATH: join(copy, sources) };
+}
+
+function runFile(file: string, mutation?: Mutation) {
   const outputFile = join(temporaryFolder(), "report.json");
   const args = ["run", file, `--config=${config}`, "--reporter=json", `--outputFile=${outputFile}`];
-  const env = { ...process.env, MUTATION: mutation };
+  if (mutation?.tests !== undefined) args.push("-t", mutation.tests);
+  const env = { ...process.env, ...pythonVariables(mutation), MUTATION: mutation?.name };
   spawnSync(process.execPath, [vitest, ...args], { env, timeout: 120_000 });
   const { success, testResults } = JSON.parse(readFileSync(outputFile, "utf8")) as Report;
   const tests = testResults.flatMap((it) => it.assertionResults);
@@ -25,11 +35,11 @@ function runUnitFile(file: string, mutation = "") {
 }
 
 test.each([...new Set(mutations.map((it) => it.checker))])("%s passes unmutated", (file) => {
-  expect(runUnitFile(file)).toEqual({ success: true, failures: [] });
+  expect(runFile(file)).toEqual({ success: true, failures: [] });
 });
 
 test.each(mutations)("an assertion fails with the mutation $name", (mutation) => {
   expect(() => brokenSource(mutation)).not.toThrow();
-  const { failures } = runUnitFile(mutation.checker, mutation.name);
+  const { failures } = runFile(mutation.checker, mutation);
   expect(failures).toContainEqual(expect.stringContaining("AssertionError"));
 });

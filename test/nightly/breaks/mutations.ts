@@ -1,4 +1,4 @@
-/** Plausible bugs that no short simulation catches. `checker` is the unit test file that does. */
+/** Plausible bugs that no short simulation catches. `checker` is the test file that does. */
 import type { SourceBreak } from "../../sim/breaks/install-break.ts";
 
 const log = "sidecar/work/log/write-ahead-log.ts";
@@ -8,8 +8,79 @@ const flushedFile = "sidecar/sessions/store/flushed-file.ts";
 const flushTest = "test/unit/sidecar/sessions/store/flushed-file.power-cut.test.ts";
 const execution = "clients/typescript/work/steps/execution.ts";
 const replayTest = "test/unit/clients/typescript/work/steps/execution.replay.test.ts";
+const sql = "sidecar/work/postgres/sql";
+const pgliteTest = "test/scenarios/pglite.test.ts";
 
-export const mutations: readonly SourceBreak[] = [
+export interface Mutation extends SourceBreak {
+  /** Only the tests run whose names match this pattern. @default all */
+  readonly tests?: string;
+}
+
+export const mutations: readonly Mutation[] = [
+  {
+    name: "sweep-deletes-rows-of-other-demands",
+    checker: pgliteTest,
+    tests: "retention",
+    file: `${sql}/upkeep.sql`,
+    from: "demand = d and state <> 'ready' and state = ended.state",
+    to: "state <> 'ready' and state = ended.state",
+  },
+  {
+    name: "dead-rows-have-the-retention-of-outcomes",
+    checker: pgliteTest,
+    tests: "retention",
+    file: `${sql}/upkeep.sql`,
+    from: "('dead', dead_ms)",
+    to: "('dead', outcomes_ms)",
+  },
+  {
+    name: "default-deadline-ignores-the-delay",
+    checker: pgliteTest,
+    tests: "default deadline",
+    file: `${sql}/adds.sql`,
+    from: "item.ready_at + default_deadline",
+    to: "item.recorded_at + default_deadline",
+  },
+  {
+    name: "default-deadline-ignores-run-at-in-sql",
+    checker: pgliteTest,
+    tests: "default deadline",
+    file: `${sql}/adds.sql`,
+    from: "item.ready_at + target.default_deadline",
+    to: "item.recorded_at + target.default_deadline",
+  },
+  {
+    name: "sql-write-is-not-fenced",
+    checker: pgliteTest,
+    tests: "a primary that was replaced",
+    file: `${sql}/window.sql`,
+    from: "perform spillway.fence(d, held, cardinality(ids) > 0 or rare is not null);",
+    to: "",
+  },
+  {
+    name: "full-window-takes-no-urgent-item",
+    checker: pgliteTest,
+    tests: "a full window",
+    file: "sidecar/work/window/lanes.ts",
+    from: " && view.lanesOf(priority) > 0",
+    to: "",
+  },
+  {
+    name: "retries-never-leave-the-window",
+    checker: pgliteTest,
+    tests: "leave room",
+    file: "sidecar/work/window/loaded-rows.ts",
+    from: "const maxDelayMs = 1_000;",
+    to: "const maxDelayMs = Infinity;",
+  },
+  {
+    name: "python-takes-seconds-of-age-for-ms",
+    checker: "test/integration/scenarios/python-test-mode.test.ts",
+    tests: "filters",
+    file: "clients/python/src/spillway/_admin.py",
+    from: "older_than_ms = value * 1000",
+    to: "older_than_ms = value",
+  },
   {
     name: "catch-sees-suspensions",
     checker: replayTest,

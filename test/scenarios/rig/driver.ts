@@ -42,7 +42,7 @@ export type TaskStep =
     };
 
 /** Its function fails as a task does, or else returns `{ key, attempt }`. */
-export interface FunctionStep extends Pick<Task, "failures" | "reject"> {
+export interface FunctionStep extends Pick<Task, "failures" | "retryMs" | "reject"> {
   readonly step: string;
   /** The worker catches the step's error, and goes on with the result `{ caught: CODE }`. */
   readonly isCaught?: true;

@@ -25,6 +25,7 @@ import { databaseErrorOf } from "../../../sidecar/work/postgres/problems.ts";
 import type { WorkResources } from "../../../sidecar/work/service/work-resource.ts";
 import type { Json } from "../../support/manifests.ts";
 import { TestHost } from "../../support/sdk-host.ts";
+import { SeededRandom } from "../../support/seeded-random.ts";
 import type { Driver, DriverSetup } from "./driver.ts";
 import type { LocalDatabase } from "./pglite.ts";
 import type { Fixture } from "./queue.ts";
@@ -41,10 +42,13 @@ export class LocalFixture implements Fixture {
   readonly #time: VirtualTime;
   readonly #setup: DriverSetup;
   readonly #resources: WorkResources;
+  readonly #random = new SeededRandom(1);
   readonly #realNow = Date.now;
   readonly #queries = vi.spyOn(Connection.prototype, "query");
   /** A node would take these errors of its statements for an outage, and try again. */
   readonly #sqlErrors: unknown[] = [];
+  /** Only the statements of a scenario may end a term. */
+  readonly #mayBeFenced: boolean;
   #isCutOff = false;
   #running: { readonly node: Node; readonly driver: Driver };
 
@@ -52,7 +56,10 @@ export class LocalFixture implements Fixture {
     this.#time = database?.time ?? new VirtualTime();
     this.#setup = setup;
     this.#resources = resourcesOf(scenario, database === undefined ? "Memory" : "Postgres");
+    this.#mayBeFenced = scenario.needs.includes("sql");
     this.sql = database?.query;
+    // All scenarios begin 2 s before a full minute, so none depends on those before it.
+    this.#time.advanceTo(Math.ceil(this.#time.nowMs() / 60_000) * 60_000 + 58_000);
     // PGlite and the SDK's sleeps read this clock. A spy would record millions of calls.
     Date.now = () => this.nowEpochMs();
     this.#queries.mockImplementation((text, values = []) => this.#query(text, [...values]));
@@ -94,13 +101,10 @@ export class LocalFixture implements Fixture {
   #start() {
     const time = this.#time;
     this.#isCutOff = false;
-    const node = createLoneNode({
-      clock: time,
-      wallClock: time,
-      timers: time,
-      onQueueRan: time.stir,
-      onIncompatible() {},
-    });
+    const clocks = { clock: time, wallClock: time, timers: time };
+    // Each backoff is nearly the longest, but each term still gets sequences of its own.
+    const random = { next: () => 1 - (1 - this.#random.next()) / 1e6 };
+    const node = createLoneNode({ ...clocks, onQueueRan: time.stir, onIncompatible() {} }, random);
     node.configure(this.#resources, []);
     const context = { work: createWorkService(node), timers: time, names: new Map() };
     const program = new TestHost(() => ({
@@ -129,7 +133,7 @@ export class LocalFixture implements Fixture {
       return await this.sql(text, values);
     } catch (cause) {
       const error = databaseErrorOf(cause, "PGlite");
-      if (error.code !== "FENCED") this.#sqlErrors.push(cause);
+      if (error.code !== "FENCED" || !this.#mayBeFenced) this.#sqlErrors.push(cause);
       throw error;
     }
   }

@@ -1,3 +1,4 @@
+import { expect } from "vitest";
 import type { Demand, ItemFilter, WorkItemOptions } from "../../../clients/typescript/index.ts";
 import type { ItemState } from "../../../sidecar/work/core/item.ts";
 import type { Json } from "../../support/manifests.ts";
@@ -50,6 +51,13 @@ export class Queue {
     return this.#fixture.driver.call("add", task, options);
   }
 
+  /** Adds an item, and waits for its end. @returns its id. */
+  async addEnded(task: Task = {}, options: WorkItemOptions = {}): Promise<string> {
+    const id = await this.add(task, options);
+    await this.result(id);
+    return id;
+  }
+
   /** Adds through `spillway.add`, and commits. It needs the feature `sql`. */
   addInSql(task: Task = {}, options: WorkItemOptions = {}): Promise<string> {
     const query = async (text: string, values: unknown[]) => ({
@@ -94,6 +102,12 @@ export class Queue {
     return this.until(() => this.events(type, id)[0]);
   }
 
+  /** Waits until `started` has this many names. @returns those. */
+  async firstStarted(count: number): Promise<string[]> {
+    await this.until(() => this.started.length >= count);
+    return this.started.slice(0, count);
+  }
+
   /** Waits until an item is in this state. */
   async reaches(id: string, state: ItemState): Promise<void> {
     await this.until(async () => (await this.lookup(id))?.state === state);
@@ -106,7 +120,7 @@ export class Queue {
       if (found !== false && found !== undefined) return found as Exclude<T, false | undefined>;
       await this.wait(pollMs);
     }
-    throw new Error(`This has not come true within a minute: ${String(probe)}`);
+    return expect.fail(`This has not come true within a minute: ${String(probe)}`);
   }
 
   get nowEpochMs(): number {

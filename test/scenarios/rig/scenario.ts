@@ -6,10 +6,11 @@ import { type Fixture, Queue } from "./queue.ts";
 /**
  * Something that not every target has. Besides those of differences.ts, there are:
  * - `clock`: time passes only while the scenario waits, so it can assert that a time has not come.
+ * - `settling`: the primary has all earlier adds after 200 ms. A real server may be late.
  * - `sql` and `restart`: the methods of `Queue`.
  * - `steps` and `handler`: plain HTTP has neither.
  */
-export type Feature = Difference | "clock" | "sql" | "restart" | "steps" | "handler";
+export type Feature = Difference | "clock" | "settling" | "sql" | "restart" | "steps" | "handler";
 
 export interface Plan {
   /** The scenario runs on each target that has all of these. */
@@ -45,6 +46,7 @@ export class Subject {
     const [plan, body]: [Plan, Body] = given.length === 1 ? [{}, given[0]] : given;
     const name = `${this.name}-${this.#scenarios.length + 1}`;
     const needs = [...this.#needs, ...(plan.needs ?? [])];
+    if (plan.spec !== undefined) needs.push("manifests");
     this.#scenarios.push({ title, name, body, spec: {}, concurrency: 1, ...plan, needs });
   }
 
@@ -56,6 +58,8 @@ export class Subject {
 /** One client on one store. */
 export interface Target {
   readonly lacks: readonly Feature[];
+  /** Scenarios run side by side, so that their waits in real time overlap. */
+  readonly isConcurrent?: boolean;
   open(setup: DriverSetup, scenario: Scenario): Promise<Fixture>;
 }
 
@@ -83,6 +87,11 @@ export function refusalOf(call: Promise<unknown>): Promise<string | undefined> {
     () => undefined,
     (error) => error.code ?? String(error),
   );
+}
+
+/** The same id with another secret. */
+export function forged(id: string): string {
+  return `${id.slice(0, -4)}${id.at(-4) === "A" ? "B" : "A"}${id.slice(-3)}`;
 }
 
 export const hourMs = 3_600_000;

@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect } from "vitest";
 import { ManualClock } from "../../../runtime/manual-clock.ts";
 
 /** A command, the engine's yield, a statement and the event that follows take a turn each. */
@@ -46,7 +47,7 @@ export class VirtualTime extends ManualClock {
     if (!this.#isRunning) void this.#run();
     try {
       const settled = await Promise.race([promise.then((value) => ({ value })), timeout]);
-      if (settled === undefined) throw new Error(`The call has not ended within ${limitMs} ms.`);
+      if (settled === undefined) return expect.fail(`The call has not ended within ${limitMs} ms.`);
       return settled.value;
     } finally {
       cancel();

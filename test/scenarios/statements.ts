@@ -1,0 +1,389 @@
+/**
+ * The rules of the SQL that one program with one pod cannot observe: those for rivals, repeats,
+ * limits and reports. test/integration/postgres has those that need two sessions.
+ */
+import { expect } from "vitest";
+import { batchLimits } from "../../sidecar/work/core/batch-id.ts";
+import type { Json } from "../support/manifests.ts";
+import { BareTable } from "./rig/bare-table.ts";
+import type { Queue } from "./rig/queue.ts";
+import { hourMs, type Plan, refusalOf, Subject } from "./rig/scenario.ts";
+
+export const statements = new Subject("statements", ["sql"]);
+
+function ruleWith(plan: Plan) {
+  return (title: string, body: (table: BareTable, queue: Queue) => Promise<void>): void =>
+    statements.scenario(title, plan, async (queue) => body(await BareTable.register(queue), queue));
+}
+
+const rule = ruleWith({});
+const timedRule = ruleWith({ needs: ["clock", "restart"] });
+
+const ago = (age: string) => `now() - interval '${age}'`;
+const since = (state: string, age: string) => `state = '${state}', state_at = ${ago(age)}`;
+const idsOf = (rows: Json[]) => rows.map(({ id }) => id);
+const request = Buffer.from("{}");
+const described = (...adds: object[]) =>
+  JSON.stringify(adds.map((it) => ({ start: 1, length: 2, contractTag: 0, ...it })));
+
+/** Sends a page of a batch. Without `next`, it is the last. */
+function page(table: BareTable, id: string, { number = 0, count = 1, next = "" } = {}) {
+  const adds = described(...Array.from({ length: count }, () => ({})));
+  const cursor = next === "" ? null : Buffer.from(next);
+  return table.call("call_batch", id, false, null, number, cursor, adds, request);
+}
+
+function look(table: BareTable, id: string, saves = false) {
+  return table.call("call_batch", id, saves, null, null, null, null, null);
+}
+
+rule("only the first owner of a Demand changes its default deadline", async (table, queue) => {
+  const text = `select id, owner, spillway.in_ms(default_deadline) as "deadlineMs"
+    from spillway.register($1, $2, $3)`;
+  const row = { id: table.id, owner: "shop", deadlineMs: 1_000 };
+  expect(await queue.sql(text, table.name, "shop", 1_000)).toEqual([row]);
+  expect(await queue.sql(text, table.name, "other", 2_000)).toEqual([row]);
+});
+
+timedRule(
+  "a term lasts 5 s from its renewal, and a rival takes it after its own wait",
+  async (table) => {
+    const term = await table.claim();
+    await table.update("terms", `expires_at = ${ago("1 s")}`);
+    const renewed = { term, node: "a", incarnation: 1, remainingMs: expect.closeTo(5_000, -2) };
+    expect(await table.call("claim", "a", 1, term, 0)).toEqual(renewed);
+    expect(await table.call("claim", "b", 2, 0, 0)).toEqual(renewed);
+    await table.update("terms", `expires_at = ${ago("1 s")}`);
+    expect(await table.call("claim", "b", 2, 0, 2_000)).toMatchObject({ term, node: "a" });
+    const next = await table.call("claim", "b", 2, 0, 500);
+    expect([next.node, next.term > term]).toEqual(["b", true]);
+    expect(await table.call("claim", "a", 1, term, 0)).toMatchObject({
+      node: "b",
+      term: next.term,
+    });
+  },
+);
+
+timedRule("a node takes its own term at once, but not that of its successor", async (table) => {
+  const terms = [];
+  for (const it of [1, 1, 2, 1]) terms.push((await table.call("claim", "a", it, 0, 0)).term);
+  expect([terms[1] > terms[0], terms[2] > terms[1], terms[3]]).toEqual([true, true, terms[2]]);
+});
+
+timedRule(
+  "no term has an earlier number, after a restore or with a clock that went back",
+  async (table) => {
+    const term = await table.claim();
+    await table.update("terms", "term = 1");
+    expect(await table.claim()).toBeGreaterThan(term);
+    await table.update("terms", `term = ${term + hourMs}`);
+    expect(await table.claim()).toBeGreaterThan(term + hourMs);
+  },
+);
+
+timedRule("only the holder of a term can resign it", async (table) => {
+  const term = await table.claim();
+  await table.call("resign", 1);
+  expect(await table.call("claim", "b", 1, 0, 0)).toMatchObject({ node: "a" });
+  await table.call("resign", term);
+  expect(await table.call("claim", "b", 1, 0, 0)).toMatchObject({ node: "b" });
+});
+
+rule("a statement is refused in an old term, and after a restart of the server", async (table) => {
+  const term = await table.claim();
+  for (let count = 0; count < 2; count++) await table.add("ordering_key => 'account'");
+  const codesIn = async (held: number) => [
+    await refusalOf(table.call("start", held, 0)),
+    await refusalOf(table.call("load", held, [4], [""], [0], [9], [], 99)),
+    await refusalOf(table.call("write", held, [], ...Array(12), null)),
+    await refusalOf(table.call("write", held, [], ...Array(12), "{}")),
+  ];
+  expect(await codesIn(1)).toEqual(Array(4).fill("SW001"));
+  await table.update("terms", "server_start = 'epoch'");
+  expect(await codesIn(term)).toEqual(Array(4).fill("SW001"));
+  expect(await table.call("claim", "a", 1, term, 0)).toMatchObject({ term: 0 });
+  expect(await codesIn(await table.claim())).toEqual(Array(4).fill(undefined));
+});
+
+rule("a statement that changes rows locks its term", async (table, queue) => {
+  const id = await table.add("ordering_key => 'account'");
+  await table.add("ordering_key => 'account'");
+  const calls: [string, ...unknown[]][] = [
+    ["start", 0],
+    ["load", [4], [""], [0], [9], [], 99],
+    ["write", [], ...Array(12), "{}"],
+    ["write", [id], ["done"], ...Array(12)],
+  ];
+  for (const [name, ...values] of calls) {
+    await table.call(name, await table.claim(), ...values);
+    // A row has its last locker in `xmax`.
+    const text = "select from spillway.terms where demand = $1 and xmax <> 0";
+    expect(await queue.sql(text, table.id), name).toHaveLength(1);
+  }
+});
+
+rule(
+  "a sidecar's commit is durable, even if the session's default is not",
+  async (table, queue) => {
+    const calls = [
+      `fence(${table.id}, ${await table.claim()}, true)`,
+      `register('${table.name}', 'shop', null)`,
+      `claim(${table.id}, 'a', 1, 0, 0)`,
+      `add_all(${table.id}, '[]', '', false)`,
+      `call_batch(${table.id}, 'send', true, null, null, null, null, null)`,
+      `cancel_batch(${table.id}, 'send')`,
+    ];
+    for (const call of calls) {
+      const checked = queue.sql(`do $$ begin
+      set local synchronous_commit = off;
+      perform spillway.${call};
+      assert current_setting('synchronous_commit') = 'local';
+    end $$`);
+      expect(await refusalOf(checked), call).toBeUndefined();
+    }
+  },
+);
+
+rule("no function is public, and one with its owner's rights has a path", async (_, queue) => {
+  const unsafe = await queue.sql(`select proname from pg_proc
+    where pronamespace = 'spillway'::regnamespace and (has_function_privilege('public', oid, 'execute')
+      or prosecdef and 'search_path=pg_catalog, pg_temp' <> all (coalesce(proconfig, '{}')))`);
+  expect(unsafe).toEqual([]);
+});
+
+rule("spillway.add refuses what a client would not even send", async (table, queue) => {
+  const keys = ["fairness_key", "ordering_key", "idempotency_key", "traceparent"];
+  const invalid = [
+    ...keys.flatMap((key) => ["''", "repeat('k', 257)", "chr(127)"].map((it) => `${key} => ${it}`)),
+    ...["''", "'send mail'", "repeat('k', 65)"].map((it) => `kind => ${it}`),
+    "priority => -1",
+    "run_at => '1969-12-01'",
+  ];
+  for (const more of invalid) expect(await refusalOf(table.add(more)), more).toBe("22023");
+  const add = (...values: unknown[]) => queue.sql("select spillway.add($1, $2)", ...values);
+  await expect(add("unknown", {})).rejects.toThrow(/^UNKNOWN_DEMAND/);
+  await expect(add(table.name, null)).rejects.toThrow(/^INVALID_PAYLOAD/);
+});
+
+rule("requests of one idempotency key are compared if both came in SQL", async (_, queue) => {
+  const options = { idempotencyKey: "same" };
+  const id = await queue.addInSql({ result: 1 }, options);
+  expect(await queue.addInSql({ result: 1 }, options)).toBe(id);
+  expect(await refusalOf(queue.addInSql({ result: 2 }, options))).toBe("IDEMPOTENCY_CONFLICT");
+  expect(await queue.add({ result: 2 }, options)).toBe(id);
+});
+
+timedRule(
+  "an add that a sidecar repeats within 10 minutes gets its first row",
+  async (table, queue) => {
+    const add = async () =>
+      (await table.call("add_all", described({ receipt: "same" }), request, false)).id;
+    const id = await add();
+    await table.update("items", since("done", "0"));
+    const addAfter = async (minutes: number) => {
+      await queue.restart(minutes * 60_000);
+      await table.call("sweep", 0, 0, 0, 0, 0);
+      return add();
+    };
+    expect(await addAfter(9)).toBe(id);
+    expect(await table.column("items", "request")).toEqual([null]);
+    expect(await addAfter(2)).not.toBe(id);
+  },
+);
+
+rule("only an open or a dead row keeps its request", async (table) => {
+  const states = ["ready", "delayed", "leased", "dead", "done", "cancelled", "expired"];
+  for (const _ of states) await table.add();
+  const ids = await table.column("items", "id");
+  await table.call("write", await table.claim(), ids, states, ...Array(12));
+  expect(await table.column("items", "length(request)")).toEqual([2, 2, 2, 2, null, null, null]);
+});
+
+rule("a new primary reads the leases, and the last outcomes that fit", async (table) => {
+  await table.add();
+  const [newest, , older, leased] = [
+    await table.add("", since("done", "1 hours")),
+    await table.add("", since("done", "3 hours")),
+    await table.add("", since("dead", "2 hours")),
+    await table.add("", since("leased", "1 hour")),
+  ];
+  expect(idsOf(await table.rows("start_rows", 2, 99))).toEqual([leased, older, newest]);
+  expect(idsOf(await table.rows("start_rows", 1, 99))).toEqual([leased, newest]);
+  expect(idsOf(await table.rows("start_rows", 9, 3))).toEqual([leased, newest]);
+});
+
+rule("a load reads the first unknown rows of its lane, within its bytes", async (table) => {
+  for (const it of ["priority => 5", "fairness_key => 'other'"]) await table.add(it);
+  await table.add("", since("delayed", "0"));
+  const [known, second, third] = [await table.add(), await table.add(), await table.add()];
+  await table.add();
+  const first = await table.add("", `ready_at = ${ago("1 hour")}`);
+  const load = (maxBytes: number) => table.rows("load", 0, [4], [""], [0], [3], [known], maxBytes);
+  expect(idsOf(await load(4))).toEqual([first, second, third]);
+  expect((await load(4)).map((it) => it.has_item)).toEqual([true, true, false]);
+  expect((await load(0)).map((it) => it.request !== null)).toEqual([true, false, false]);
+});
+
+rule(
+  "a load blocks the rest of an ordering key, and an end frees one row",
+  async (table, queue) => {
+    const [term, add] = [await table.claim(), () => table.add("ordering_key => 'account'")];
+    const [first, , third] = [await add(), await add(), await add()];
+    await table.add("ordering_key => 'other'");
+    await table.call("load", term, [4], [""], [0], [2], [], 99);
+    expect(await table.column("items", "state")).toEqual(["ready", "blocked", "blocked", "ready"]);
+    const before = "select spillway.row_before(it)::int as id from unnest($1::bigint[]) it";
+    expect(idsOf(await queue.sql(before, [first, third]))).toEqual([null, first]);
+    const { freed } = await table.call("write", term, [first], ["done"], ...Array(12));
+    expect(freed).toMatchObject([{ priority: 4, key: "" }]);
+    expect(await table.column("items", "state")).toEqual(["done", "ready", "blocked", "ready"]);
+  },
+);
+
+rule(
+  "a survey goes round the lanes, and names the waiting rows that are overdue",
+  async (table) => {
+    for (const key of "abbc") await table.add(`fairness_key => '${key}'`);
+    await table.add("fairness_key => 'b'", "ready_at = spillway.from_us(7)");
+    const overdue = await table.add(
+      "priority => 5, fairness_key => 'd'",
+      `deadline_at = ${ago("1 s")}`,
+    );
+    await table.add("fairness_key => 'e'", `${since("leased", "0")}, deadline_at = ${ago("1 s")}`);
+    const survey = (most: number, key?: string) =>
+      table.call("survey", JSON.stringify([{ priority: 4, key }]), most);
+    const pages = [await survey(9), await survey(2), await survey(2, "b"), await survey(9, "a")];
+    const keys = pages.map(({ lanes }) => lanes.map(({ key }: Json) => key).join(""));
+    expect(keys).toEqual(["abc", "ab", "ca", "bca"]);
+    const lanes = [{}, { priority: 4, fromUs: 7 }, {}];
+    expect(pages[0]).toMatchObject({ lanes, overdueIds: [overdue], hasMoreDue: false });
+  },
+);
+
+rule("the counts of a report have each state, kind and failure", async (table) => {
+  const rows = { ready: 2, blocked: 1, delayed: 3, done: 4, dead: 2, cancelled: 1, expired: 3 };
+  for (const [state, count] of Object.entries(rows)) {
+    for (let n = 0; n < count; n++) {
+      const columns = `${since(state, "0")}, code = 'NO', is_retry = ${String(n === 0)}`;
+      await table.add(`fairness_key => '${n}', kind => 'k${n}'`, columns);
+    }
+  }
+  const counts = {
+    ...(await table.call("count_waiting", ["0", "9"])),
+    ...(await table.call("count_ended")),
+  };
+  const failures = [
+    { state: "dead", code: "NO", count: 2 },
+    { state: "delayed", count: 1 },
+  ];
+  expect(counts).toMatchObject({ ...rows, free: 1, failures });
+  expect(await table.call("count_waiting", [])).toMatchObject({ free: 2 });
+  const { kinds } = await table.call("count_labels", ["k3"], 2, 0, 0);
+  const done = kinds.flatMap((it: Json) => (it.state === "done" ? `${it.name} ${it.count}` : []));
+  expect(done).toEqual(["k3 1", "k0 1", "null 2"]);
+});
+
+rule("a search goes both ways, finds any key, and stays within its range", async (table) => {
+  const keys = ["fairness_key", "ordering_key", "idempotency_key", "traceparent"];
+  for (const key of keys) await table.add(`${key} => 'account'`);
+  const [first, second, third] = await table.column("items", "id::int");
+  const find = (filter: object, ...range: unknown[]) =>
+    table.call("find", filter, ["ready"], null, ...range);
+  expect(await find({}, 0, null, 2)).toMatchObject({ ids: [first, second], last: second });
+  expect(await find({}, first, third, 9)).toMatchObject({ ids: [second, third], last: null });
+  expect(await find({ isDescending: true }, 0, third, 2)).toMatchObject({
+    ids: [third, second],
+    last: second,
+  });
+  expect(await find({ key: "account" }, 0, null, 9)).toMatchObject({ ids: [first, second, third] });
+});
+
+rule("the id of another Demand's item is unknown", async (table, queue) => {
+  await table.add();
+  const [id] = (await table.column("items", `spillway.ticket('${queue.name}', id, secret)`)).map(
+    String,
+  );
+  expect([await queue.lookup(id ?? ""), await queue.counts({ ids: [id ?? ""] })]).toEqual([
+    undefined,
+    {},
+  ]);
+});
+
+rule("a page is added once, in its turn, and not after the last", async (table) => {
+  expect(await page(table, "send", { number: 1 })).toMatchObject({ isKnown: false, open: 0 });
+  const first = { pages: 1, added: 2, open: 2, cursor: btoa("a"), isSealed: false, isSaved: false };
+  expect(await page(table, "send", { count: 2, next: "a" })).toMatchObject({
+    ...first,
+    inserted: 2,
+  });
+  for (const number of [0, 2]) expect(await page(table, "send", { number })).toMatchObject(first);
+  expect(await look(table, "send", true)).toMatchObject(first);
+  const last = { pages: 2, added: 3, isSealed: true };
+  for (const number of [1, 2]) expect(await page(table, "send", { number })).toMatchObject(last);
+  expect(await table.column("items", "batch")).toEqual(["send", "send", "send"]);
+});
+
+rule("the rows say whether a batch is open, whatever its counts say", async (table) => {
+  await page(table, "send", { count: 9 });
+  await table.call("count_ends", Array(4).fill("send"), Array(4).fill("leased"), [
+    "done",
+    "dead",
+    "cancelled",
+    "expired",
+  ]);
+  expect(await look(table, "send")).toMatchObject({ open: 5 });
+  await table.update("batches", "done = 9");
+  await table.update("items", since("leased", "0"));
+  expect(await look(table, "send")).toMatchObject({ open: 1 });
+  await table.update("batches", "done = 0");
+  await table.update("items", since("done", "0"));
+  expect(await look(table, "send")).toMatchObject({ open: 0 });
+});
+
+rule("a child that is discarded before its death was written counts as dead", async (table) => {
+  await page(table, "send");
+  const deleted = await table.column("items", "id");
+  await table.call("write", await table.claim(), [], ...Array(12), { deleted });
+  expect(await look(table, "send")).toMatchObject({ open: 0, dead: 1 });
+});
+
+rule("a batch refuses the page that its counts cannot hold", async (table) => {
+  await page(table, "send", { next: "a" });
+  await table.update("batches", `added = ${batchLimits.size - 1}`);
+  expect(await page(table, "send", { number: 1, next: "b" })).toMatchObject({
+    added: batchLimits.size,
+  });
+  expect(await page(table, "send", { number: 2 })).toEqual({ isTooLarge: true });
+});
+
+rule(
+  "cancelling seals a batch, even before its first page, but not after its end",
+  async (table) => {
+    await page(table, "send", { count: 0, next: "a" });
+    await page(table, "ended", { count: 0 });
+    for (const id of ["send", "early", "ended"]) await table.call("cancel_batch", id);
+    const sealed = { isSealed: true, wasCancelled: true, added: 0 };
+    expect(await page(table, "send", { number: 1 })).toMatchObject(sealed);
+    expect(await page(table, "early")).toMatchObject(sealed);
+    expect(await look(table, "ended")).toMatchObject({ wasCancelled: false });
+  },
+);
+
+timedRule(
+  "an idle batch is reported while it has open rows, and else deleted in time",
+  async (table) => {
+    const hours = { busy: 9, fresh: 0, old: 9, saved: 2, send: 9, unsaved: 2 };
+    for (const [id, age] of Object.entries(hours)) {
+      await page(table, id, { count: id === "send" || id === "busy" ? 1 : 0 });
+      await look(table, id, id === "saved" || id === "fresh");
+      await table.update("batches", `moved_at = ${ago(`${age} hours`)}`, `id = '${id}'`);
+    }
+    await table.call("count_ends", ["busy"], ["leased"], ["done"]);
+    const { stalledBatches } = await table.call("count_labels", [], 0, hourMs, 9);
+    expect(stalledBatches).toEqual([
+      { id: "send", open: 1, idleSeconds: expect.closeTo(9 * 3_600, 0) },
+    ]);
+    await table.call("sweep", 0, 0, 0, hourMs, 3 * hourMs);
+    expect(await table.column("batches", "id")).toEqual(["busy", "fresh", "send", "unsaved"]);
+  },
+);

@@ -1,0 +1,119 @@
+/** A table has more rows than its primary has in memory, and a program must not notice. */
+import { expect } from "vitest";
+import type { Task } from "./rig/driver.ts";
+import type { Queue } from "./rig/queue.ts";
+import { hourMs, Subject } from "./rig/scenario.ts";
+
+export const window = new Subject("window", ["sql", "clock"]);
+
+/** Such a window is full with four large items, and stops loading at eight. */
+const small = { queue: { maxBytes: "64Ki" } };
+const large = { result: "x".repeat(17_000) };
+
+/** Adds in one commit. @param more further arguments, which may use the row's number `n`. */
+async function addRows(queue: Queue, count: number, task: Task, more = ""): Promise<string[]> {
+  const call = `spillway.add($1, $2 ${more && `, ${more}`})`;
+  const text = `select ${call} as id from generate_series(1, $3) n`;
+  return (await queue.sql(text, queue.name, task, count)).map(({ id }) => id);
+}
+
+function ticketsStarted(queue: Queue): string[] {
+  return queue.events("started").map(({ ticket }) => ticket);
+}
+
+window.scenario("a backlog runs in order, each item once", { spec: small }, async (queue) => {
+  const ids = await addRows(queue, 10, large);
+  // A lookup loads a row, but must not let it overtake.
+  await queue.lookup(ids.at(-1) ?? "");
+  await queue.result(ids.at(-1) ?? "");
+  expect(ticketsStarted(queue)).toEqual(ids);
+});
+
+window.scenario("an item that is larger than the window runs", { spec: small }, async (queue) => {
+  const result = "x".repeat(140_000);
+  for (const id of await addRows(queue, 2, { result })) {
+    expect(await queue.result(id)).toEqual({ result });
+  }
+});
+
+window.scenario("a full window still takes an urgent item", { spec: small }, async (queue) => {
+  await queue.pause();
+  await addRows(queue, 8, { ...large, name: "usual" }, "fairness_key => n::text");
+  await queue.wait(500);
+  await queue.add({ name: "urgent" }, { priority: 9 });
+  await queue.wait(200);
+  await queue.resume();
+  expect(await queue.firstStarted(1)).toEqual(["urgent"]);
+});
+
+window.scenario("a small tenant passes a backlog", { spec: small }, async (queue) => {
+  await queue.pause();
+  await addRows(queue, 8, { ...large, name: "large" }, "fairness_key => 'large'");
+  await queue.wait(300);
+  await queue.add({ name: "small" }, { fairnessKey: "small" });
+  await queue.wait(300);
+  await queue.resume();
+  expect(await queue.firstStarted(2)).toContain("small");
+});
+
+window.scenario(
+  "items that wait for a retry leave room for others",
+  { spec: small, concurrency: 2 },
+  async (queue) => {
+    await queue.seen("started", await queue.add({ hang: true }));
+    await addRows(queue, 10, { ...large, failures: 1, retryMs: 3_000 });
+    await queue.wait(1_500);
+    expect(await queue.counts()).toEqual({ leased: 1, delayed: 10 });
+  },
+);
+
+window.scenario(
+  "running items take at most twice the window, because the next primary must load them",
+  { spec: small, concurrency: 12 },
+  async (queue) => {
+    const ids = await addRows(queue, 10, { ...large, hang: true });
+    await queue.wait(1_000);
+    expect(await queue.counts()).toEqual({ leased: 8, ready: 2 });
+    for (const id of ids) await queue.finish(id);
+  },
+);
+
+window.scenario(
+  "the items of keys at their limit leave room for others, and come back",
+  { spec: { ...small, maxRunning: { perKey: 1 } }, concurrency: 12 },
+  async (queue) => {
+    const running = await addRows(queue, 10, { hang: true }, "fairness_key => n::text");
+    const waiting = await addRows(queue, 10, large, "fairness_key => n::text");
+    for (const id of running) await queue.seen("started", id);
+    await queue.addEnded(large, { fairnessKey: "free" });
+    for (const id of running) await queue.finish(id);
+    for (const id of waiting) await queue.result(id);
+    expect(queue.events("started")).toHaveLength(21);
+  },
+);
+
+window.scenario("a row that commits after later ones have run is found", async (queue) => {
+  await queue.addEnded();
+  await queue.add({ name: "late" }, { delayMs: hourMs });
+  await queue.sql(`update spillway.items set state = 'ready', ready_at = now() - interval '1 hour'
+    where id = currval('spillway.ids')`);
+  expect(await queue.firstStarted(1)).toEqual(["late"]);
+});
+
+window.scenario(
+  "an add at a sidecar and the next item of a key wait for no poll",
+  async (queue) => {
+    await queue.addEnded();
+    const startEpochMs = queue.nowEpochMs;
+    for (let count = 0; count < 10; count++) await queue.addEnded();
+    const ids = await addRows(queue, 10, {}, "ordering_key => 'account'");
+    await queue.result(ids.at(-1) ?? "");
+    expect(queue.nowEpochMs - startEpochMs).toBeLessThan(800);
+  },
+);
+
+window.scenario("a bulk call covers more rows than one slice has", async (queue) => {
+  await addRows(queue, 1_010, {}, "run_at => now() + interval '1 hour'");
+  expect(await queue.cancelMany({ all: true }, { limit: 1_005 })).toEqual({ changed: 1_005 });
+  expect(await queue.counts()).toEqual({ cancelled: 1_005, delayed: 5 });
+});

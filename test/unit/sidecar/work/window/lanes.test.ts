@@ -1,0 +1,119 @@
+import { expect, test } from "vitest";
+import { blankRecord } from "../../../../../sidecar/work/items/state-records.ts";
+import { type Lane, pageLanes, type Row } from "../../../../../sidecar/work/window/index.ts";
+import { Lanes } from "../../../../../sidecar/work/window/lanes.ts";
+
+const maxBytes = 1_000_000;
+const lane = (key: string, fromUs = 10): Lane => ({ priority: 4, key, fromUs });
+const page = (prefix: string) => Array.from({ length: pageLanes }, (_, at) => `${prefix}${at}`);
+
+function rows(key: string, count: number, bytes = 1): Row[] {
+  const record = { ...blankRecord("", "ready"), request: new Uint8Array(bytes) };
+  const row = { ticket: "", state: "ready", item: { record, ageMs: 0, sequence: 0 } } as const;
+  return Array.from({ length: count }, (_, id) => ({ ...row, ...lane(key, 20 + id), id }));
+}
+
+/** The lanes of priority 4 after a survey. `queue` is what the engine has. */
+function surveyed(keys: string[]) {
+  const queue = { items: 0, lanes: 0, blocked: new Set<string>() };
+  const lanes = new Lanes({
+    isBlocked: (key) => queue.blocked.has(key),
+    itemsOf: () => queue.items,
+    lanesOf: () => queue.lanes,
+  });
+  const survey = (found: string[]) =>
+    lanes.surveyed(
+      [{ priority: 4 }],
+      found.map((it) => lane(it)),
+    );
+  const plan = (used = 0) => lanes.plan({ used, max: maxBytes });
+  const counts = (used = 0) => Object.fromEntries(plan(used).map((it) => [it.key, it.count]));
+  const cursor = () => lanes.cursors().find(({ priority }) => priority === 4);
+  survey(keys);
+  return { lanes, queue, survey, plan, counts, cursor };
+}
+
+test("the lanes of a priority share 1,000 items, and each is refilled at half", () => {
+  const { queue, counts } = surveyed(["a", "b"]);
+  queue.items = 251;
+  expect(counts()).toEqual({});
+  queue.items = 250;
+  expect(counts()).toEqual({ a: 250, b: 250 });
+});
+
+test.each([
+  [10_000, 50],
+  [2 * maxBytes, 1],
+])("items of %i bytes get half the window, and at least one place", (bytes, count) => {
+  const { lanes, survey, plan, counts } = surveyed(["a"]);
+  lanes.loaded(plan(), rows("a", 2, bytes));
+  survey(["a"]);
+  expect(counts()).toEqual({ a: count });
+});
+
+test("a full window loads nothing for a priority that has an item to grant", () => {
+  const { queue, counts } = surveyed(["a"]);
+  queue.lanes = 1;
+  expect([counts(maxBytes - 1), counts(maxBytes)]).toEqual([{ a: 1_000 }, {}]);
+});
+
+test("a blocked key takes nothing from the others, and gets items only from spare room", () => {
+  const { queue, counts } = surveyed(["a", "b"]);
+  queue.blocked.add("a");
+  expect([counts(), counts(maxBytes / 2)]).toEqual([{ a: 500, b: 1_000 }, { b: 1_000 }]);
+});
+
+test("a lane goes on from its last row or its first cut one, the longest waiting first", () => {
+  const { lanes, plan } = surveyed(["full", "ended", "cut", "blocked"]);
+  const cut = rows("cut", 2).map((it) => ({ ...it, item: undefined }));
+  const blocked = cut.map((it): Row => ({ ...it, key: "blocked", state: "blocked" }));
+  lanes.loaded(plan(), [...rows("full", 250), ...rows("ended", 249), ...cut, ...blocked]);
+  expect(plan()).toMatchObject([lane("cut", 20), lane("full", 269)]);
+});
+
+test("a lane keeps its turn across surveys", () => {
+  const { lanes, survey, plan } = surveyed(["a", "b"]);
+  lanes.loaded(plan(), rows("a", 1));
+  survey(["a", "b"]);
+  expect(plan()).toMatchObject([lane("b"), lane("a")]);
+});
+
+test("a freed row is loaded without a survey, also if a load has just passed it", () => {
+  const { lanes, plan } = surveyed(["a"]);
+  const running = plan();
+  lanes.freed([lane("a", 5), lane("a", 7), lane("b", 8)]);
+  lanes.loaded(running, rows("a", 1));
+  expect(plan()).toMatchObject([lane("b", 8), lane("a", 5)]);
+  lanes.clear();
+  expect(plan()).toEqual([]);
+});
+
+test("many lanes get one share each in a round, and the next page waits for room", () => {
+  const { lanes, queue, survey, plan, cursor } = surveyed(page("a"));
+  expect(cursor()).toBeUndefined();
+  const wanted = plan();
+  expect(lanes.wantsPage).toBe(false);
+  lanes.loaded(
+    wanted,
+    page("a").flatMap((key) => rows(key, 2)),
+  );
+  lanes.freed([lane("of another page")]);
+  expect([plan(), cursor()?.key, lanes.wantsPage]).toEqual([[], page("a").at(-1), true]);
+  queue.lanes = pageLanes;
+  expect([cursor(), lanes.wantsPage]).toEqual([undefined, false]);
+  survey(["a"]);
+  lanes.loaded(plan(), rows("a", 1));
+  expect([cursor(), lanes.wantsPage]).toEqual([{ priority: 4 }, false]);
+});
+
+test("free lanes of the last page take the places of blocked keys", () => {
+  const { lanes, queue, survey, plan, counts } = surveyed(page("a"));
+  lanes.loaded(
+    plan(),
+    ["a1", "a2", "a3"].flatMap((key) => rows(key, 2)),
+  );
+  queue.blocked.add("b0").add("a1");
+  survey(page("b"));
+  expect(Object.keys(counts())).toEqual([...page("b").slice(1), "a2"]);
+  expect(lanes.wantsPage).toBe(false);
+});

@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import { Surveys } from "../../../../../sidecar/work/window/surveys.ts";
+
+/** Runs a survey of 2 ms. @returns when the next one is due. */
+function survey(surveys: Surveys, nowMs: number, hasFoundRows = false): number {
+  surveys.started(nowMs);
+  surveys.ended(hasFoundRows, nowMs + 2);
+  return surveys.dueAtMs(false);
+}
+
+test("a table is polled every 100 ms, and every second after a minute without work", () => {
+  const surveys = new Surveys(1_000);
+  expect([survey(surveys, 60_030), survey(surveys, 61_030)]).toEqual([60_100, 62_000]);
+  expect(survey(surveys, 62_000, true)).toBe(62_100);
+  surveys.busy(100_000);
+  expect(survey(surveys, 150_000)).toBe(150_100);
+});
+
+test("one survey runs at a time, and surveys take at most a fifth of the time", () => {
+  const surveys = new Surveys(0);
+  surveys.started(1_000);
+  expect(surveys.dueAtMs(true)).toBe(Infinity);
+  surveys.ended(true, 2_000);
+  expect([surveys.dueAtMs(false), surveys.dueAtMs(true)]).toEqual([6_000, 6_000]);
+});
+
+test("an add during a survey, or room for a page, brings one more before the poll", () => {
+  const surveys = new Surveys(0);
+  surveys.started(0);
+  surveys.ask();
+  surveys.ended(false, 2);
+  expect(surveys.dueAtMs(false)).toBe(10);
+  expect([survey(surveys, 10), surveys.dueAtMs(true)]).toEqual([100, 20]);
+});
