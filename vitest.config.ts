@@ -20,14 +20,17 @@ export default defineConfig({
   test: {
     reporters: ["default", new SuiteReporter()],
     setupFiles: ["test/support/property-setup.ts"],
+    tags: [{ name: "slow", description: "`npm test` skips it, and `npm run test:full` runs it." }],
     // The tests are written for two cores. More workers make them time out.
     maxWorkers: 2,
     // These limits only stop tests that hang.
     testTimeout: 180_000,
     hookTimeout: 120_000,
     projects: [
-      project("unit", ["unit", "sim", "conformance", "scenarios"], sharingProcesses),
-      project("story", ["story"], { ...built, ...alone }),
+      project("unit", ["unit", "sim", "conformance"], sharingProcesses),
+      // Projects begin in the order of their names, so these two long ones do not end the run.
+      project("scenarios", ["scenarios"], sharingProcesses),
+      project("story", ["story"], built),
       project("tidy", ["tidy"], { ...built, ...sharingProcesses }),
       project("component", ["component"], { ...built, ...parallel, ...sharingProcesses }),
       project("integration", ["integration"], { ...built, ...parallel }),

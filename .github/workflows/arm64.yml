@@ -19,5 +19,5 @@ jobs:
         with:
           node-version: 24
       - run: npm ci
-      - run: npm test
+      - run: npm run test:full
       - run: npm run torture -- table --kills 300

@@ -5,7 +5,7 @@ import { randomInt } from "node:crypto";
 const getKubernetes = "node_modules/.bin/node test/pods/programs.ts";
 
 export const runSteps = [
-  "npm test",
+  "npm run test:full",
   "npm run check",
   "actionlint",
   "npm run test:programs",

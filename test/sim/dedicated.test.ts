@@ -5,7 +5,13 @@
 import { expect, test } from "vitest";
 import { runDedicatedSimulation } from "./replication/scenario.ts";
 
-test("a queue on two disks survives the rollouts, crashes and torn writes of 25 seeds", () => {
+test.each([26, 27, 28, 29])("a queue on two disks survives its faults in seed %i", (seed) => {
+  expect(runDedicatedSimulation(seed).violation).toBeUndefined();
+});
+
+test("a queue on two disks survives the rollouts, crashes and torn writes of 25 seeds", {
+  tags: "slow",
+}, () => {
   const totals = { adds: 0, stops: 0, faults: 0, moves: 0, torn: 0 };
   for (let seed = 1; seed <= 25; seed++) {
     const { violation, facts } = runDedicatedSimulation(seed);

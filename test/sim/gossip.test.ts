@@ -125,7 +125,9 @@ class Network {
   }
 }
 
-test("200 nodes learn of a new one within 10 s, and forget a dead one within 30 s", () => {
+test("200 nodes learn of a new one within 10 s, and forget a dead one within 30 s", {
+  tags: "slow",
+}, () => {
   const network = new Network();
   network.startMany(200);
   const bytesPerSecond = (network.nodes.get("n0")?.sentBytes ?? Infinity) / 10;
@@ -137,7 +139,7 @@ test("200 nodes learn of a new one within 10 s, and forget a dead one within 30 
   network.run(30_000);
   expect(network.knowing("n50")).toBe(0);
   expect([...network.nodes.keys()].filter((id) => network.knowing(id) !== 199)).toEqual([]);
-}, 60_000);
+});
 
 test("the two sides of a long partition find each other again", () => {
   const network = new Network();

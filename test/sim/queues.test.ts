@@ -7,7 +7,17 @@ import { runGroupOfOneSimulation } from "./queues/group-of-one-scenario.ts";
 import { runManyDemandsSimulation } from "./queues/many-demands-scenario.ts";
 import { runReplicationSimulation } from "./replication/scenario.ts";
 
-test("groups of one keep their promises through the stops and faults of 12 seeds", () => {
+test.each([13, 14])("a group of one keeps its promises in seed %i", (seed) => {
+  expect(runGroupOfOneSimulation(seed).violation).toBeUndefined();
+});
+
+test.each([26, 27, 28, 29, 30, 31])("a replicated queue keeps its promises in seed %i", (seed) => {
+  expect(runReplicationSimulation(seed).violation).toBeUndefined();
+});
+
+test("groups of one keep their promises through the stops and faults of 12 seeds", {
+  tags: "slow",
+}, () => {
   const totals = { items: 0, lost: 0, stops: 0, crashes: 0, powerCuts: 0, diskFaults: 0 };
   for (let seed = 1; seed <= 12; seed++) {
     const { violation, facts } = runGroupOfOneSimulation(seed);
@@ -18,7 +28,9 @@ test("groups of one keep their promises through the stops and faults of 12 seeds
   for (const [name, count] of Object.entries(totals)) expect(count, name).toBeGreaterThan(5);
 });
 
-test("a replicated queue keeps its promises through the rollouts and faults of 25 seeds", () => {
+test("a replicated queue keeps its promises through the rollouts and faults of 25 seeds", {
+  tags: "slow",
+}, () => {
   const totals = {
     adds: 0,
     stops: 0,

@@ -5,7 +5,13 @@
 import { expect, test } from "vitest";
 import { runRepeatsSimulation } from "./queues/repeats-scenario.ts";
 
-test("no add is duplicated or lost across lost connections and crashes, in 12 seeds", () => {
+test.each([13, 14])("no add is duplicated or lost in seed %i", (seed) => {
+  expect(runRepeatsSimulation(seed).violation).toBeUndefined();
+});
+
+test("no add is duplicated or lost across lost connections and crashes, in 12 seeds", {
+  tags: "slow",
+}, () => {
   const results = Array.from({ length: 12 }, (_, index) => runRepeatsSimulation(index + 1));
   for (const { seed, violation, facts } of results) {
     expect(violation, `seed ${seed}`).toBeUndefined();

@@ -5,7 +5,16 @@ import { expect, test } from "vitest";
 import { runExtremesSimulation } from "./work/extremes-scenario.ts";
 import { runWorkSimulation } from "./work/scenario.ts";
 
-test("queues and workers violate no invariant through the faults of 40 seeds", () => {
+test.each([41, 42, 43, 44, 45, 46])(
+  "queues and workers violate no invariant in seed %i",
+  (seed) => {
+    expect(runWorkSimulation(seed).violation).toBeUndefined();
+  },
+);
+
+test("queues and workers violate no invariant through the faults of 40 seeds", {
+  tags: "slow",
+}, () => {
   const facts = { kills: 0, breaks: 0, crashes: 0, shared: 0, late: 0 };
   for (let seed = 1; seed <= 40; seed++) {
     const result = runWorkSimulation(seed);
@@ -25,7 +34,7 @@ test("queues and workers violate no invariant through the faults of 40 seeds", (
 });
 
 // Without the cap on a provider's credit, this seed stalls.
-test("work goes on with settings at the ends of their ranges", () => {
+test("work goes on with settings at the ends of their ranges", { tags: "slow" }, () => {
   expect(runExtremesSimulation(25).violation).toBeUndefined();
 });
 

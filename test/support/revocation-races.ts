@@ -83,7 +83,9 @@ async function startShop(start: StartApp, { revoke, sessions, ...options }: Sett
 
 /** Defines the tests of the rule for one framework and one kind of tier. */
 export function testRevocationRaces(start: StartApp, setUp: () => Setting, numRuns: number): void {
-  test("no descendant of a revoked session has its tag, and a later sign-in works", async () => {
+  test("no descendant of a revoked session has its tag, and a later sign-in works", {
+    tags: "slow",
+  }, async () => {
     const { url, interleaving, revoke, sessions } = await startShop(start, setUp());
     const tabs = fc.array(fc.array(anyRoute, { minLength: 1, maxLength: 2 }), {
       minLength: 1,

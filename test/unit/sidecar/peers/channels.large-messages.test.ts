@@ -33,7 +33,9 @@ async function rig(delayMs: number, held: { readonly small: number; readonly lar
   return { cluster, producer, provider, leases: [await take("small"), await take("large")] };
 }
 
-test("hundreds of leases are renewed while large results of another worker wait", async () => {
+test("hundreds of leases are renewed while large results of another worker wait", {
+  tags: "slow",
+}, async () => {
   const { cluster, provider, leases } = await rig(50, { small: 400, large: 2 });
   const { capabilities } = provider.node;
   const ended: string[] = [];
@@ -49,7 +51,9 @@ test("hundreds of leases are renewed while large results of another worker wait"
   expect(ended).toEqual([]);
 });
 
-test("removing a worker while its results are queued does not close the connection", async () => {
+test("removing a worker while its results are queued does not close the connection", {
+  tags: "slow",
+}, async () => {
   const { cluster, producer, provider, leases } = await rig(1, { small: 0, large: 4 });
   const [session] = provider.node.neighbourhood.connections();
   for (const lease of leases[1] ?? []) {

@@ -87,7 +87,9 @@ describe("resources of a sidecar", () => {
     expect(taken.messages[0]).toMatch(/echo\.v1\.Nothing/);
   });
 
-  it("are refused once their contracts together exceed the limit on declared names", () => {
+  it("are refused once their contracts together exceed the limit on declared names", {
+    tags: "slow",
+  }, () => {
     const sets = Array.from({ length: 9 }, (_, index) => {
       const set = fromBinary(FileDescriptorSetSchema, content);
       const messageType = Array.from({ length: 16_000 }, (_unused, number) =>

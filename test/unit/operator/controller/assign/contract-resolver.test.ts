@@ -287,7 +287,7 @@ describe("a contract", () => {
     expect(it.resolver.cachedBytes).toBeLessThan(5 * 2 ** 20);
   });
 
-  test("that is served is not read again, however many there are", async () => {
+  test("that is served is not read again, however many there are", { tags: "slow" }, async () => {
     const it = rig();
     const served = new ServedSets({ charge: () => {} });
     const contracts = Array.from({ length: 300 }, (_, index) => setOfSize(200_000, index));

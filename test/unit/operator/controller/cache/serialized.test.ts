@@ -18,12 +18,12 @@ function heldBytes(keep: (text: string) => string): number {
   return held;
 }
 
-test("a repeated string is stored once", () => {
+test("a repeated string is stored once", { tags: "slow" }, () => {
   const pool = new StringPool();
   expect(heldBytes((text) => pool.intern(text))).toBeLessThan(10 * mebibyte);
 });
 
-test("an interned substring does not retain its parent string", () => {
+test("an interned substring does not retain its parent string", { tags: "slow" }, () => {
   expect(heldBytes((text) => new StringPool().intern(text.slice(0, 100)))).toBeLessThan(
     10 * mebibyte,
   );

@@ -112,7 +112,9 @@ describe("the relief pods of a ring", () => {
     expect(textOf(next)).toBe("epoch 8: 3 → 3 of 4");
   });
 
-  test("change membership only when all of them are in sync, for any reports", () => {
+  test("change membership only when all of them are in sync, for any reports", {
+    tags: "slow",
+  }, () => {
     for (let seed = 1; seed <= 300; seed += 1) {
       const random = new SeededRandom(seed);
       let ring = nextRing(undefined, { ...bounds, reliefPods: [] });

@@ -7,7 +7,9 @@ interface Member {
   index: number;
 }
 
-test("an indexed heap matches a sorted list for any puts, moves and removals", () => {
+test("an indexed heap matches a sorted list for any puts, moves and removals", {
+  tags: "slow",
+}, () => {
   const step = fc.record({
     kind: fc.constantFrom("put", "move", "remove", "pop"),
     which: fc.nat(20),

@@ -14,7 +14,9 @@ test("the requests of a batch are preserved byte for byte", () => {
   });
 });
 
-test("the requests of a batch may have as many values together as one payload", () => {
+test("the requests of a batch may have as many values together as one payload", {
+  tags: "slow",
+}, () => {
   const batchOf = (values: number) => {
     const item = `{"request":[${"0,".repeat(values / 2)}0]}`;
     return Buffer.from(`{"items":[${item},${item}]}`);

@@ -79,7 +79,7 @@ describe("a connection with expiring certificates", () => {
     expect([a.connections().length, b.connections().length]).toEqual([1, 1]);
   });
 
-  test("loses no work when it is replaced", async () => {
+  test("loses no work when it is replaced", { tags: "slow" }, async () => {
     const cluster = new NodeCluster();
     cluster.certificateTtlMs = 10 * minuteMs;
     const producer = await cluster.start("producer", { demands: [{ name: "echo" }] });

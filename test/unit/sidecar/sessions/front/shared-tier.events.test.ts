@@ -16,7 +16,9 @@ function listen(rig: SharedSessionsRig) {
   return { take, stop, onEnd };
 }
 
-test("only creating a session and deleting or revoking a live one emit events", async () => {
+test("only creating a session and deleting or revoking a live one emit events", {
+  tags: "slow",
+}, async () => {
   const rig = await SharedSessionsRig.start(3);
   const [{ take }, other] = [listen(rig), rig.sessionsOf("web-1")];
   expect(await take()).toEqual(["missed"]);
@@ -47,7 +49,9 @@ test("a late listener gets its own `missed`, and removing the last listener unsu
   expect(removed).toHaveBeenCalledOnce();
 });
 
-test("`missed` repeats while a relief pod is down, and removing the tier notifies listeners", async () => {
+test("`missed` repeats while a relief pod is down, and removing the tier notifies listeners", {
+  tags: "slow",
+}, async () => {
   const rig = await SharedSessionsRig.start(3);
   const { take, onEnd } = listen(rig);
   await take();

@@ -9,7 +9,9 @@ function start(openStore: () => ReliefStore | undefined, reliefs = 1, options: R
   return SharedSessionsRig.start(reliefs, undefined, { ...options, openStore });
 }
 
-test("sessions are written to the store, invalidated, and revoked by tag", async () => {
+test("sessions are written to the store, invalidated, and revoked by tag", {
+  tags: "slow",
+}, async () => {
   const db = new MapStore();
   const rig = await start(() => db.open(), 3);
   for (const text of ["first", "second"]) {

@@ -20,7 +20,9 @@ async function restart(rig: SharedSessionsRig, pod: string, layouts: RecordLayou
   await rig.cluster.time.elapse(12_000);
 }
 
-test("a rolling upgrade writes a new layout only when all members can read it", async () => {
+test("a rolling upgrade writes a new layout only when all members can read it", {
+  tags: "slow",
+}, async () => {
   const rig = await SharedSessionsRig.start(3);
   const next = newLayout();
   for (const pod of ["relief-0", "relief-1", "relief-2"]) {
@@ -42,7 +44,9 @@ test("a rolling upgrade writes a new layout only when all members can read it", 
   expect(next.write).not.toHaveBeenCalled();
 });
 
-test("a member without a common layout is not ready, until it is rolled back", async () => {
+test("a member without a common layout is not ready, until it is rolled back", {
+  tags: "slow",
+}, async () => {
   const rig = await SharedSessionsRig.start(3);
   await restart(rig, "relief-2", [newLayout()]);
   expect(rig.reasonsOf("relief-2")).toEqual([expect.stringContaining("record layout")]);

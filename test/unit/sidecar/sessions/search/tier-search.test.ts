@@ -126,7 +126,7 @@ test("a search that times out is an error, and the next one works", async () => 
   expect(await found("*")).toEqual(numbers);
 });
 
-test("only 256 searches wait in a pod", async () => {
+test("only 256 searches wait in a pod", { tags: "slow" }, async () => {
   const { rig, searchOf } = await start(1);
   const all = Array.from({ length: 257 }, () =>
     searchOf("web-1").run("search", "all", wordsOf("* NOCONTENT")),

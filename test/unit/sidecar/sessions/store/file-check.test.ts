@@ -17,7 +17,9 @@ function put(file: RecordFile<number>, key: string, valueBytes: number): void {
   file.put([key, record], file.get(key));
 }
 
-test("an intact file passes after any commit, and a large one in several steps", async () => {
+test("an intact file passes after any commit, and a large one in several steps", {
+  tags: "slow",
+}, async () => {
   const random = new SeededRandom(1);
   const path = join(temporaryFolder(), "x.mdb");
   const file = new RecordFile<number>(path, { isOnDisk: true });
@@ -37,7 +39,9 @@ test("an intact file passes after any commit, and a large one in several steps",
   expect(mostSteps).toBeGreaterThan(1);
 });
 
-test("a damaged file is refused, unless it still has exactly what was stored", async () => {
+test("a damaged file is refused, unless it still has exactly what was stored", {
+  tags: "slow",
+}, async () => {
   const keys = Array.from({ length: 60 }, (_, index) => `key ${index}`);
   const contentsOf = (file: RecordFile<number>): string =>
     JSON.stringify([

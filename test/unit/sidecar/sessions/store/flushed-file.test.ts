@@ -66,7 +66,9 @@ test("a file keeps every commit when its process is killed", async () => {
   expect(file.state.saved).toBe(5);
 });
 
-test("a power cut leaves the last checkpoint, whichever later pages reached the disk", async () => {
+test("a power cut leaves the last checkpoint, whichever later pages reached the disk", {
+  tags: "slow",
+}, async () => {
   const { folder, flushed } = await fileInUse();
   const random = new SeededRandom(1);
   for (const lostShare of [0, 0.1, 0.5, 1]) {

@@ -42,7 +42,7 @@ describe.each(tableScenarios.map((scene) => [scene.name, scene] as const))("%s",
     }
   });
 
-  test("is atomic for a concurrent reader in every interleaving", () => {
+  test("is atomic for a concurrent reader in every interleaving", { tags: "slow" }, () => {
     const rig = rigOf(scene, 3);
     const load = rig.memory.load.bind(rig.memory);
     for (const [stores, first] of all.entries()) {

@@ -64,7 +64,7 @@ describe("two concurrent changes", () => {
   );
 });
 
-test("fail the consistency check if a process ignores the locks", () => {
+test("fail the consistency check if a process ignores the locks", { tags: "slow" }, () => {
   const noticed = pairs.filter((pair) => {
     try {
       expectWhole(pair, ({ memory }) => {

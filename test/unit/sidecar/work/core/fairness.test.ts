@@ -12,7 +12,7 @@ import {
 const priorityOf = ({ options }: SeenItem): number => options.priority ?? 4;
 const laneOf = (item: SeenItem): string => `${priorityOf(item)}/${item.options.fairnessKey ?? ""}`;
 
-test("while a key waits, no other key of its priority is granted twice", () => {
+test("while a key waits, no other key of its priority is granted twice", { tags: "slow" }, () => {
   const property = fc.property(stepsOf(mixedAdds), (steps) => {
     const player = new QueuePlayer();
     /** For each waiting lane, the lanes that were served since it began to wait. */
@@ -60,7 +60,9 @@ test("a small tenant's item is the second grant behind 10,000 of another", () =>
   expect(granted.map(({ lease }) => Number(lease?.sequence))).toEqual([1, small, 2, 3]);
 });
 
-test("a key has at most maxItemsPerKey open items, and is refused only then", () => {
+test("a key has at most maxItemsPerKey open items, and is refused only then", {
+  tags: "slow",
+}, () => {
   const property = fc.property(stepsOf(mixedAdds), (steps) => {
     const player = new QueuePlayer({ queue: { maxItemsPerKey: 3 } });
     const count = (key: string | undefined): number =>

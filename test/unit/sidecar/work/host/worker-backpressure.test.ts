@@ -62,7 +62,9 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
     expect(closeLink).not.toHaveBeenCalled();
   });
 
-  test("keeps its results and its leases while readers are stuck for longer than a lease", async () => {
+  test("keeps its results and its leases while readers are stuck for longer than a lease", {
+    tags: "slow",
+  }, async () => {
     const { time, demands, done, completeAll } = await rig();
     const unread: ItemInfo[] = [];
     // A result that two readers wait for counts once.

@@ -56,7 +56,9 @@ class Failing {
 }
 
 describe("dead items by code", () => {
-  test("match a recount, the list and a redrive after any sequence of operations", () => {
+  test("match a recount, the list and a redrive after any sequence of operations", {
+    tags: "slow",
+  }, () => {
     const code = fc.constantFrom("A", "Error", "", "ATTEMPTS_EXHAUSTED");
     const error = fc.tuple(code, fc.constantFrom("no order 1", "no order 22", "timeout"));
     const action = fc.constantFrom("redrive" as const, "discard" as const);

@@ -22,7 +22,9 @@ function rig() {
   return { demand, failOne, errorsOf };
 }
 
-test("the errors of open items share a memory budget, which finished items release", () => {
+test("the errors of open items share a memory budget, which finished items release", {
+  tags: "slow",
+}, () => {
   const { demand, failOne, errorsOf } = rig();
   const sequences = Array.from({ length: 1_600 }, failOne);
   const texts = sequences.flatMap(errorsOf).map(({ code = "", message }) => code + message);

@@ -123,7 +123,7 @@ test("a queue has no tokens after a failover, however long it was idle", () => {
   expect(worker.deliveries()).toHaveLength(1);
 });
 
-test("a key that was evicted by a flood of other keys gets no new burst", () => {
+test("a key that was evicted by a flood of other keys gets no new burst", { tags: "slow" }, () => {
   const rig = new DemandRig({ rateLimit: { perKey: { perSecond: 0.001, burst: 1 } } });
   const worker = rig.provider("worker-0", 9);
   rig.elapse(1_000_000);

@@ -74,7 +74,9 @@ function checkPromises(player: QueuePlayer, steps: readonly Step[]): void {
   }
 }
 
-test("a unique key runs one request at a time, never an older one, and at last the newest", () => {
+test("a unique key runs one request at a time, never an older one, and at last the newest", {
+  tags: "slow",
+}, () => {
   const property = fc.property(histories, fc.constantFrom(0, 100), (steps, maxItems) => {
     checkPromises(new QueuePlayer({ retention: { maxItems }, retry: { maxAttempts: 2 } }), steps);
   });

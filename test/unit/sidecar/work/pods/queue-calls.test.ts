@@ -57,7 +57,9 @@ describe("an item of another pod of the Demand", () => {
     expect(await at(work.cancel(ticket))).toMatchObject({ value: { state: "cancelled" } });
   });
 
-  test("can be looked up while over a thousand waits for another item are open", async () => {
+  test("can be looked up while over a thousand waits for another item are open", {
+    tags: "slow",
+  }, async () => {
     const { cluster, first, second, ticket, at } = await twoPods();
     const work = second.work;
     const others = await cluster.add(first, "echo");
@@ -323,7 +325,7 @@ describe("large results", () => {
     expect(page.ok && [page.value.items.length, page.value.more]).toEqual([1, true]);
   });
 
-  test("reach every call of a burst from another pod", async () => {
+  test("reach every call of a burst from another pod", { tags: "slow" }, async () => {
     const { second, ticket, at } = await withResults(1);
     const burst = Array.from({ length: 30 }, () => second.work.item(ticket));
     for (const call of burst) expect((await at(call)).ok).toBe(true);

@@ -6,7 +6,9 @@ import { fuzzScale } from "../../../../support/test-seed.ts";
 
 const items = 40_000 * fuzzScale;
 
-test("keys of finished items are retained only within the retention limits", () => {
+test("keys of finished items are retained only within the retention limits", {
+  tags: "slow",
+}, () => {
   const keys = { maxItems: 1_000, maxAgeMs: 86_400_000 };
   const rig = new DemandRig({
     retention: { maxItems: 0, keys },
@@ -40,7 +42,9 @@ function heapBytes(): number {
 /** Keys that are strings of their own, as those from a socket are. */
 const keyOf = (count: number): string => Buffer.from(String(count).padEnd(36, "-")).toString();
 
-test("with default limits, distinct keys stay below 140 MiB, and all of it is counted", () => {
+test("with default limits, distinct keys stay below 140 MiB, and all of it is counted", {
+  tags: "slow",
+}, () => {
   const perKey = { perSecond: 0.001, burst: 1 };
   const rig = new DemandRig({ retention: { maxItems: 0 }, rateLimit: { perKey } });
   const beforeBytes = heapBytes();

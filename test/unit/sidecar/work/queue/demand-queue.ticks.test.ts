@@ -198,7 +198,9 @@ const steps = fc.array(
 const ends = fc.array(fc.boolean(), { minLength: 40, maxLength: 40 });
 
 describe("the grouping of inputs into ticks", () => {
-  test("does not affect items, outcomes, replies or messages while nothing is granted", () => {
+  test("does not affect items, outcomes, replies or messages while nothing is granted", {
+    tags: "slow",
+  }, () => {
     fc.assert(
       fc.property(steps, ends, (script, endsTurn) => {
         const oneByOne = playPaused(script, () => true);

@@ -22,7 +22,9 @@ function rigWithItem() {
 
 const steps = fc.constantFrom("add", "watch", "leave", "tick", "deliver", "reconnect");
 
-test("an outcome is sent if and only if a waiter is left, however they came and went", () => {
+test("an outcome is sent if and only if a waiter is left, however they came and went", {
+  tags: "slow",
+}, () => {
   const property = fc.property(
     fc.array(steps, { maxLength: 16, size: "max" }),
     fc.constantFrom("a", "b"),

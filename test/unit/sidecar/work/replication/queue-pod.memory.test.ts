@@ -22,7 +22,9 @@ function usedHeapBytes(rig: PodsRig): number {
   return process.memoryUsage().heapUsed;
 }
 
-test("two replicas of an item together take less heap than one is charged", () => {
+test("two replicas of an item together take less heap than one is charged", {
+  tags: "slow",
+}, () => {
   const rig = encodedRig();
   const beforeBytes = usedHeapBytes(rig);
   for (let page = 0; page < 20; page++) {

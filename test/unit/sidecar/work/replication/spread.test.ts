@@ -20,7 +20,9 @@ async function start(count: number) {
   return { pods, demands, terms, most, time: pods.cluster.time };
 }
 
-test("queues spread over pods that stay the same, keep their items, and then rest", async () => {
+test("queues spread over pods that stay the same, keep their items, and then rest", {
+  tags: "slow",
+}, async () => {
   const { pods, demands, terms, most, time } = await start(18);
   for (const { name } of demands) {
     for (const pod of pods.all) await pods.value(pod.work.add(name, new Uint8Array(), {}));

@@ -119,7 +119,9 @@ test("pods accept all messages of healthy pods", () => {
   );
 });
 
-test("no message that is accepted makes a pod throw, hang, or show an invalid item", () => {
+test("no message that is accepted makes a pod throw, hang, or show an invalid item", {
+  tags: "slow",
+}, () => {
   const damages = fc.array(fc.tuple(fc.nat(40), fc.nat(), fc.nat()), {
     minLength: 10,
     maxLength: 30,

@@ -138,7 +138,9 @@ function outcomeOf(settlement: Settlement): unknown {
   return codeOf(settlement.case === "fail" ? settlement.value.error : settlement.value);
 }
 
-test("a program has the same outcome and runs the same steps, wherever it is suspended", async () => {
+test("a program has the same outcome and runs the same steps, wherever it is suspended", {
+  tags: "slow",
+}, async () => {
   vi.setSystemTime(0);
   onTestFinished(() => void vi.useRealTimers());
   const property = fc.asyncProperty(blocks(2), async (program) => {

@@ -106,7 +106,9 @@ function filled(sizeBytes: number, seed: number): Uint8Array {
 }
 
 describe("ChannelMux", () => {
-  test("delivers messages intact and in order under any sends, pauses and closes", () => {
+  test("delivers messages intact and in order under any sends, pauses and closes", {
+    tags: "slow",
+  }, () => {
     const step = fc.record({
       what: fc.constantFrom(
         ...(["send", "send", "send", "open", "close", "travel"] as const),
