@@ -19,8 +19,8 @@ export interface WorkItemOptions {
   /** Within a priority, keys such as tenants take turns. Items without one share a key. */
   readonly fairnessKey?: string;
   /**
-   * If an item with this key and kind waits, also for a retry, the add gets its id, and replaces its
-   * request, delay, deadline and trace context. Its priority and other keys stay.
+   * If an item with this key and kind waits, also for a retry, the add gets its id, and replaces
+   * its request, delay, deadline and trace context. Its priority and other keys stay.
    */
   readonly uniqueKey?: string;
   /**

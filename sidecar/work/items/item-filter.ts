@@ -29,6 +29,9 @@ export const maxScannedItems = 10_000;
 /** Each slice or page sorts the items of an index again. For more than these, a scan is cheaper. */
 const maxSortedItems = 1_000;
 
+/** The most ended items that are tested for a key at once: twice the default retention. */
+const maxEndedItems = 20_000;
+
 /** Selects the items that match all given fields. work.proto of spillway.app.v1 describes them. */
 export interface ItemFilter {
   readonly state?: ItemState | undefined;
@@ -84,27 +87,49 @@ function indexedItems(
 ): readonly KnownItem[] | undefined {
   if (tickets !== undefined) return [...new Set(tickets.flatMap((it) => store.byTicket(it) ?? []))];
   if (idempotencyKey !== undefined) return store.byKeyInAllKinds(idempotencyKey);
-  // An item leaves the other indexes when it ends.
-  if (!onlyOpen && state !== "ready" && state !== "delayed" && state !== "leased") return undefined;
-  if (uniqueKey !== undefined) return store.ready.uniqueKeys.inAllKinds(uniqueKey);
-  if (orderingKey !== undefined) return store.ready.ofOrderingKey(orderingKey, maxSortedItems);
+  const keys = { uniqueKey, orderingKey };
+  const open = openItemsOfKey(store, keys);
+  if (open === undefined) return undefined;
+  if (onlyOpen || state === "ready" || state === "delayed" || state === "leased") return open;
+  // An item leaves these indexes when it ends. A scan of the ended ones still skips the backlog.
+  if (store.size - store.pendingItems > maxEndedItems) return undefined;
+  return [...open, ...endedItemsOfKey(store, keys)];
+}
+
+function* endedItemsOfKey(store: ItemStore, keys: ItemFilter): Generator<KnownItem> {
+  for (const state of ["done", "dead", "cancelled", "expired"] as const) {
+    const items = store.olderThan(state, { createdAtMs: Infinity, sequence: 0 });
+    for (let item = items.next().value; item !== undefined; item = items.next().value) {
+      if (hasKeys(item, keys)) yield item;
+    }
+  }
+}
+
+function openItemsOfKey({ ready }: ItemStore, { uniqueKey, orderingKey }: ItemFilter) {
+  if (uniqueKey !== undefined) return ready.uniqueKeys.inAllKinds(uniqueKey);
+  if (orderingKey !== undefined) return ready.ofOrderingKey(orderingKey, maxSortedItems);
   return undefined;
 }
 
 /** Tests all fields of a filter but its tickets. */
 export function matchesFilter(item: KnownItem, filter: ItemFilter, nowMs: number): boolean {
   const { state, kind, batch, fairnessKey, code, olderThanMs } = filter;
-  const { idempotencyKey, uniqueKey, orderingKey } = filter;
   return (
     (state === undefined || item.state === state) &&
     (kind === undefined || (item.kind ?? "") === kind) &&
     (batch === undefined || item.batch === batch) &&
     (fairnessKey === undefined || (item.fairnessKey ?? "") === fairnessKey) &&
-    (idempotencyKey === undefined || item.idempotencyKey === idempotencyKey) &&
-    (uniqueKey === undefined || item.uniqueKey === uniqueKey) &&
-    (orderingKey === undefined || item.orderingKey === orderingKey) &&
+    hasKeys(item, filter) &&
     (!olderThanMs ||
       (item instanceof Item ? failedAtMs(item) : item.atMs) <= nowMs - olderThanMs) &&
     (code === undefined || hasCode(failureOf(item), code))
+  );
+}
+
+function hasKeys(item: KnownItem, { idempotencyKey, uniqueKey, orderingKey }: ItemFilter): boolean {
+  return (
+    (idempotencyKey === undefined || item.idempotencyKey === idempotencyKey) &&
+    (uniqueKey === undefined || item.uniqueKey === uniqueKey) &&
+    (orderingKey === undefined || item.orderingKey === orderingKey)
   );
 }

@@ -51,6 +51,7 @@ describe("the filter", () => {
       for (const kind of [undefined, "a", "b"]) rig.add({ ...key, kind });
       expect(rig.bulk("count", { ...key, state: "ready" }).counts.ready).toBe(3);
       expect(rig.bulk("cancel", { ...key, kind: "a" }).counts.ready).toBe(1);
+      expect(rig.bulk("count", key).counts).toMatchObject({ ready: 2, cancelled: 1 });
       expect(rig.bulk("cancel", key).counts.ready).toBe(2);
       expect(rig.sequences(key)).toHaveLength(3);
     }
