@@ -25,8 +25,10 @@ export const differences = {
     },
     {
       subject: "unique keys",
-      lacks: "unique keys",
-      text: "An add that has one is refused.",
+      lacks: "one id for merged adds",
+      text:
+        "Each add returns an id of its own, which leads to the job. The primary " +
+        "[merges the adds](#unique-keys) a moment after their commits.",
     },
     {
       subject: "finished and dead jobs",
@@ -57,7 +59,8 @@ export const differences = {
     {
       subject: "filters",
       text:
-        "An index finds the jobs of a batch, and those of a state or a kind that has fewer than " +
+        "An index finds the jobs of a batch. It also finds those of a state, a kind, an " +
+        "idempotency key, a unique key or an ordering key that has fewer than " +
         "10,000 rows. Any other filter scans the table. A list that finds no full page in about " +
         "10 s fails with `QUEUE_AWAY`, so narrow its filter.",
     },

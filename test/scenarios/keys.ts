@@ -1,4 +1,4 @@
-/** Idempotency keys and unique keys. */
+/** Idempotency keys, and the keys of the filter. */
 import { expect } from "vitest";
 import { hourMs, refusalOf, Subject } from "./rig/scenario.ts";
 
@@ -20,12 +20,15 @@ keys.scenario("an idempotency key with another request is refused", async (queue
 });
 
 keys.scenario(
-  "a unique key replaces the request and the delay of a waiting item",
-  { needs: ["unique keys"] },
+  "an idempotency key is retained from its add, and not from the end of its delay",
+  { needs: ["clock"], spec: { retention: { maxAge: "1s", keys: { maxAge: "4s" } } } },
   async (queue) => {
-    const id = await queue.add({ result: "old" }, { uniqueKey: "report", delayMs: hourMs });
-    expect(await queue.add({ result: "new" }, { uniqueKey: "report" })).toBe(id);
-    expect(await queue.result(id)).toEqual({ result: "new" });
-    expect(queue.events("started")).toHaveLength(1);
+    const add = () => queue.add({}, { kind: "remind", idempotencyKey: "17", delayMs: hourMs });
+    const id = await add();
+    await queue.cancel(id);
+    await queue.wait(3_000);
+    expect(await add()).toBe(id);
+    await queue.wait(2_500);
+    expect(await add()).not.toBe(id);
   },
 );

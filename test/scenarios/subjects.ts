@@ -21,11 +21,13 @@ import { runScenario, type Target } from "./rig/scenario.ts";
 import { statements } from "./statements.ts";
 import { steps } from "./steps.ts";
 import { times } from "./times.ts";
+import { uniqueKeys } from "./unique-keys.ts";
 import { window } from "./window.ts";
 
 export const subjects = [
   outcomes,
   keys,
+  uniqueKeys,
   options,
   order,
   times,

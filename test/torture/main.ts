@@ -28,6 +28,7 @@ const { positionals, values } = parseArgs({
     postgres: { type: "boolean", default: false },
     "own-pids": { type: "boolean", default: false },
     "with-push-leak": { type: "boolean", default: false },
+    "with-broken-keys": { type: "boolean", default: false },
     "without-fence": { type: "boolean", default: false },
   },
 });
@@ -134,6 +135,7 @@ function postgres(): Promise<boolean> {
   return torturePostgres({
     faults: Number(values.kills ?? 100),
     seed,
+    hasBrokenKeys: values["with-broken-keys"],
     hasFence: !values["without-fence"],
     print,
   });
@@ -181,7 +183,7 @@ if (torture === undefined) {
       "       npm run torture -- linearizability [--histories N] [--relief 3,5] [--seed N]\n" +
       "                                          [--relays N]\n" +
       "       npm run torture -- streams [--kills N] [--seed N]\n" +
-      "       npm run torture -- postgres [--kills N] [--seed N] [--without-fence]\n" +
+      "       npm run torture -- postgres [--kills N] [--seed N] [--without-fence] [--with-broken-keys]\n" +
       "       npm run torture -- newsletter [--kills N] [--readers N] [--postgres]\n" +
       "       npm run torture -- soak [--minutes N] [--with-push-leak]\n" +
       "       npm run torture -- soak-operator [--pods N]\n" +

@@ -5,6 +5,8 @@ import type { Json } from "../support/manifests.ts";
 import type { PostgresNodes } from "../support/postgres-nodes.ts";
 import type { AddLine, LeaseLine } from "../support/queue-history.ts";
 import type { SeededRandom } from "../support/seeded-random.ts";
+import type { KeyedRun } from "../support/unique-key-history.ts";
+import { KeyedLoad } from "./postgres-keys.ts";
 
 export const demand = "mails";
 
@@ -14,6 +16,7 @@ export class Load {
   readonly rolledBack = new Set<string>();
   /** When a worker first learned that the queue had stored the result, by ticket. */
   readonly doneAtMs = new Map<string, number>();
+  readonly keyed: KeyedLoad;
   readonly #nodes: PostgresNodes;
   readonly #random: SeededRandom;
   readonly #producers: Promise<void>[] = [];
@@ -24,11 +27,12 @@ export class Load {
   constructor(nodes: PostgresNodes, random: SeededRandom) {
     this.#nodes = nodes;
     this.#random = random;
+    this.keyed = new KeyedLoad(demand, random);
   }
 
   /** Stores orders with their items. One in five transactions is rolled back. */
   addInSql(uri: string): void {
-    const pool = new pg.Pool({ connectionString: uri, max: 1, query_timeout: 15_000 });
+    const pool = new pg.Pool({ connectionString: uri, max: 2, query_timeout: 15_000 });
     pool.on("error", () => undefined).on("connect", (it) => it.on("error", () => undefined));
     const add = async (key: string, orderingKey: string | null): Promise<string | undefined> => {
       const client = await pool.connect();
@@ -51,7 +55,15 @@ export class Load {
         throw error;
       }
     };
-    this.#producers.push(this.#produce("SQL", add).finally(() => pool.end()));
+    const addKeyed = async (): Promise<void> => {
+      const client = await pool.connect();
+      await this.keyed.addInSql(client).then(
+        () => client.release(),
+        () => client.release(true),
+      );
+    };
+    const producers = [this.#produce("SQL", add), this.#produceKeyed(addKeyed)];
+    this.#producers.push(Promise.all(producers).then(() => pool.end()));
   }
 
   addAt(node: string): void {
@@ -61,6 +73,7 @@ export class Load {
       return (await this.#nodes.call(node, route, { key, orderingKey }, headers)).ticket;
     };
     this.#producers.push(this.#produce(node, add));
+    this.#producers.push(this.#produceKeyed(() => this.keyed.addAt(this.#nodes, node)));
   }
 
   /** Runs one slot. */
@@ -70,13 +83,21 @@ export class Load {
     while (this.#isWorking) {
       const [item] = (await call(`capabilities/${demand}/pull`, { wait: "5s" })).items ?? [];
       const fromMs = Date.now();
-      await delay(item === undefined ? 100 : this.#random.pick([5, 5, 20, 20, 50, 400]));
+      const add = this.keyed.adds[item?.request.keyed];
+      const run: KeyedRun | undefined = add && { add, ticket: item.ticket, fromMs };
+      if (run !== undefined) this.keyed.runs.push(run);
+      const durationsMs = run === undefined ? [5, 5, 20, 20, 50, 400] : [5, 100, 400];
+      await delay(item === undefined ? 100 : this.#random.pick(durationsMs));
       if (item === undefined) continue;
       const { ticket, lease, request } = item;
       const [isWorked, untilMs] = [this.#random.chance(0.95), Date.now()];
       const { state } = await call(`leases/${lease}/${isWorked ? "complete" : "fail"}`, {});
       if (state === "done" && !this.doneAtMs.has(ticket)) this.doneAtMs.set(ticket, Date.now());
       // A settlement that succeeds proves that the lease was valid when the call began.
+      if (run !== undefined) {
+        if (state !== undefined) run.validUntilMs = untilMs;
+        continue;
+      }
       const times = { fromMs, validUntilMs: state === undefined ? fromMs : untilMs };
       const keys = { key: request.key, orderingKey: request.orderingKey ?? "" };
       this.leases.push({ what: "lease", ticket, ...keys, ...times, isWorked });
@@ -90,6 +111,13 @@ export class Load {
 
   stopWorking(): void {
     this.#isWorking = false;
+  }
+
+  async #produceKeyed(add: () => Promise<void>): Promise<void> {
+    while (this.#isAdding) {
+      await add().catch(() => undefined);
+      await delay(this.#random.integer(100, 1_200));
+    }
   }
 
   async #produce(

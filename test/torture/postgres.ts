@@ -13,6 +13,7 @@ import * as history from "../support/queue-history.ts";
 import { SeededRandom } from "../support/seeded-random.ts";
 import type { TcpProxy } from "../support/tcp-proxy.ts";
 import { TorturedDatabase } from "./postgres-database.ts";
+import { brokenKeys } from "./postgres-keys.ts";
 import { demand, Load } from "./postgres-load.ts";
 
 const workers = ["worker-1", "worker-2"];
@@ -87,12 +88,15 @@ export interface PostgresPlan {
   readonly seed: number;
   /** Without the fence, the torture must fail. */
   readonly hasFence: boolean;
+  /** With this damage, each of the three promises of unique keys must be reported as broken. */
+  readonly hasBrokenKeys: boolean;
   readonly print: (line: string) => void;
 }
 
 /** @returns whether every promise was kept. */
 export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
   const database = await TorturedDatabase.start(plan.hasFence);
+  if (plan.hasBrokenKeys) await database.server.poolOf("shop").query(brokenKeys);
   const ways = { a: await database.open("direct"), b: await database.open("PgBouncer") };
   const uris = { a: ways.a.uri, b: ways.b.uri, "worker-1": undefined, "worker-2": undefined };
   const demands = { [demand]: spec };
@@ -115,10 +119,11 @@ export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
   }
   await load.stopAdding();
   load.stopWorking();
+  wrong.push(...(await load.keyed.violations(database.server.poolOf("shop"))));
   const { rows } = await database.server.poolOf("shop").query("select key from orders");
   const notDone = await database.server.poolOf("shop").query(
     `select spillway.ticket('${demand}', id, secret) as ticket, state
-      from spillway.items where state <> 'done'`,
+      from spillway.items where state not in ('done', 'merged') and code is distinct from 'SUPERSEDED'`,
   );
   for (const { ticket, state } of notDone.rows) {
     const stored = load.doneAtMs.has(ticket) ? ", although its result was stored" : "";
@@ -134,7 +139,8 @@ export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
   const acknowledged = load.adds.filter(({ ticket }) => ticket !== undefined).length;
   plan.print(
     `${plan.faults} faults, ${acknowledged} adds acknowledged, ${load.rolledBack.size} rolled back, ` +
-      `${load.leases.length} attempts, ${wrong.length} wrong`,
+      `${load.leases.length} attempts, ${load.keyed.adds.length} adds with unique keys and ` +
+      `${load.keyed.runs.length} attempts of theirs, ${wrong.length} wrong`,
   );
   return wrong.length === 0;
 }

@@ -235,7 +235,7 @@ def test_an_add_in_a_transaction_is_recorded_without_sql(environment: Environmen
     assert [(it.request, it.options) for it in environment.added(mails)] == [("a", {"priority": 7})]
     assert ticket.result() == "A"
     with pytest.raises(spillway.SpillwayError, match="INVALID_ARGUMENT"):
-        mails.add_in_transaction(Unused(), "b", unique_key="u")
+        mails.add_in_transaction(Unused(), "b", unique_key="u", ordering_key="o")
 
 
 @pytest.mark.parametrize("runs_async", [False, True])

@@ -50,13 +50,7 @@ import type {
 } from "./kinds.ts";
 import { decodeOutcome, type Outcome, refusedOutcome } from "./outcome.ts";
 import { closedRefusal, type Producer, Submission } from "./producer.ts";
-import {
-  addRow,
-  checkSqlAdd,
-  noUniqueKeys,
-  type SqlClient,
-  type TransactionItemOptions,
-} from "./sql-add.ts";
+import { addRow, checkSqlAdd, type SqlClient } from "./sql-add.ts";
 import { IssuedTicket, type Ticket } from "./ticket.ts";
 import { startSpan } from "./tracing.ts";
 import { WaitGroup } from "./wait-group.ts";
@@ -172,7 +166,7 @@ export class Demand<Req = unknown, Res = unknown> {
     this: Demand<Kinds<Functions>>,
     client: SqlClient,
     request: KindRequest<Functions[Kind]>,
-    options: KindOptions<Kind, TransactionItemOptions>,
+    options: KindOptions<Kind>,
   ): Promise<ItemHandle<KindResult<Functions[Kind]>>>;
   /**
    * Adds an item as a part of the program's own transaction: it runs if that commits, and never if
@@ -191,13 +185,13 @@ export class Demand<Req = unknown, Res = unknown> {
   addInTransaction(
     client: SqlClient,
     request: MessageInput<Req>,
-    options?: TransactionItemOptions,
+    options?: WorkItemOptions,
     ...none: WithoutKinds<Req>
   ): Promise<ItemHandle<Res>>;
   async addInTransaction(
     client: SqlClient,
     request: MessageInput<Req>,
-    options: TransactionItemOptions = {},
+    options: WorkItemOptions = {},
   ): Promise<ItemHandle<Res>> {
     const bytes = this.#encode(this.#request.create(request));
     if ("code" in bytes) throw new ItemError(bytes);
@@ -590,9 +584,6 @@ export class Demand<Req = unknown, Res = unknown> {
 
   #submit(producer: Producer | undefined, message: Req, options: WorkItemOptions): Submission {
     if (producer === undefined) return new Submission(this).refuse(closedRefusal);
-    if (options.uniqueKey !== undefined && this.#program.testMode?.isInPostgres(this.name)) {
-      return new Submission(this).refuse(noUniqueKeys);
-    }
     const bytes = this.#encode(message);
     if ("code" in bytes) return new Submission(this).refuse(bytes);
     return producer.add(new Submission(this, bytes, options));

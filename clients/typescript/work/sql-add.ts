@@ -10,30 +10,19 @@ export interface SqlClient {
   query(text: string, values: unknown[]): Promise<{ readonly rows: readonly unknown[] }>;
 }
 
-/** The options of an item in PostgreSQL, which has no unique keys. */
-export type TransactionItemOptions = Omit<WorkItemOptions, "uniqueKey" | "ifExists">;
-
-export const noUniqueKeys: Refusal = {
-  code: "INVALID_ARGUMENT",
-  message:
-    "A Demand with durability Postgres has no unique keys. Leave it out, or use a Demand with " +
-    "durability Replicated.",
-};
-
 /**
  * Durations count from the database's clock. Source: sidecar/work/postgres/sql/adds.sql.
  * Every name is qualified, because another role may be able to write to the search_path.
  */
 const statement = `select spillway.add(
   $1::pg_catalog.text, $2::pg_catalog.text::pg_catalog.jsonb, $3::int,
-  coalesce(
-    pg_catalog.to_timestamp($4::float operator(pg_catalog./) 1000),
-    pg_catalog.clock_timestamp() operator(pg_catalog.+)
-      ($5::float operator(pg_catalog.*) interval '1 ms')),
+  pg_catalog.to_timestamp($4::float operator(pg_catalog./) 1000),
   pg_catalog.clock_timestamp() operator(pg_catalog.+)
     ($6::float operator(pg_catalog.*) interval '1 ms'),
   $7::pg_catalog.text, $8::pg_catalog.text, $9::pg_catalog.text, $10::pg_catalog.text,
-  kind => $11::pg_catalog.text, max_attempts => $12::int) as id`;
+  kind => $11::pg_catalog.text, max_attempts => $12::int,
+  unique_key => $13::pg_catalog.text, if_exists => $14::pg_catalog.text,
+  delay => $5::float operator(pg_catalog.*) interval '1 ms') as id`;
 
 /** What a missing schema or grant needs, by SQLSTATE. */
 const remedies: Readonly<Record<string, string>> = {
@@ -58,7 +47,10 @@ export function checkSqlAdd(client: SqlClient, json: string, options: WorkItemOp
     const message = `addInTransaction: the first argument is ${given}. Pass the client that has begun the transaction.`;
     throw new SdkError("INVALID_OPTION", message);
   }
-  if (options.uniqueKey !== undefined) throw new ItemError(noUniqueKeys);
+  if (options.uniqueKey !== undefined && options.orderingKey !== undefined) {
+    const message = "An item cannot have both uniqueKey and orderingKey. Leave out orderingKey.";
+    throw new ItemError({ code: "INVALID_ARGUMENT", message });
+  }
   if (options.delayMs !== undefined && options.runAt !== undefined) {
     const message = "An item cannot have both delayMs and runAt. Leave one out.";
     throw new ItemError({ code: "INVALID_ARGUMENT", message });
@@ -77,12 +69,13 @@ export function checkSqlAdd(client: SqlClient, json: string, options: WorkItemOp
  */
 export async function addRow(
   client: SqlClient,
-  item: { readonly demand: string; readonly json: string } & TransactionItemOptions,
+  item: { readonly demand: string; readonly json: string } & WorkItemOptions,
 ): Promise<string> {
   const times = [item.runAt?.getTime(), item.delayMs, item.deadlineMs];
   const keys = [item.fairnessKey, item.orderingKey, item.idempotencyKey, item.traceparent];
   const given = [item.demand, item.json, item.priority, ...times, ...keys];
-  const values = [...given, item.kind, item.maxAttempts].map((it) => it ?? null);
+  const named = [item.kind, item.maxAttempts, item.uniqueKey, item.ifExists];
+  const values = [...given, ...named].map((it) => it ?? null);
   try {
     const { rows } = await client.query(statement, values);
     return String(Reflect.get(Object(rows[0]), "id"));

@@ -205,7 +205,8 @@ export class Demands {
       if (waiters.isFull) {
         return refusal("TOO_MANY_WAITERS", "Too many calls wait for an outcome. Try again later.");
       }
-      const ended = await waiters.wait(ticket, remainingMs, signal);
+      // The ticket of a merged add leads to an item with another.
+      const ended = await waiters.wait(now.value.ticket, remainingMs, signal);
       if (ended !== undefined) return { ok: true, value: ended };
     }
   }

@@ -105,6 +105,7 @@ export async function bulkOfRows(
     const result = await host.bulk({ action, filter: own, restart, cursor: allSequences });
     if (!result.ok) return result;
     for (const state of itemStates) slice.counts[state] += result.value.counts[state];
+    slice.skipped += result.value.skipped;
     slice.isFull ||= result.value.isFull;
     return { ok: true, value: slice };
   });

@@ -23,7 +23,11 @@ import {
   Upkeep,
 } from "../postgres/index.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
-import { validateBatchCall, validateItem, validateRowOptions } from "../queue/item-validation.ts";
+import {
+  validateBatchCall,
+  validateItem,
+  validateTimeUntilRunAt,
+} from "../queue/item-validation.ts";
 import type { AddOptions, Bulk, ItemFilter } from "../service/work-service.ts";
 import {
   maxWatches,
@@ -124,7 +128,7 @@ export class TableStore implements Store, Rows {
     if (closed !== undefined && options.origin?.isRepeat !== true) return refused(closed);
     const { contract, options: settings } = this.#parts.prepared();
     const problem =
-      validateRowOptions(options, this.#components.wallClock.nowEpochMs()) ??
+      validateTimeUntilRunAt(options, this.#components.wallClock.nowEpochMs()) ??
       validateItem(request, options, windowOptions(settings).queue) ??
       (options.withoutOutcome === true ? undefined : this.#tooManyWatches());
     if (problem !== undefined) return refused(problem);
@@ -254,8 +258,9 @@ export class TableStore implements Store, Rows {
     const blockedKeys = () => queue?.paging.blockedKeys() ?? [];
     const kinds = () => queue?.report(clock.nowMs()).kinds?.map(({ name }) => name) ?? [];
     const grantCount = () => (queue?.paging.allowsGrant === true ? queue.grantCount : undefined);
-    const upkeep =
-      queue && new Upkeep(this.#table, { clock, timers, options, blockedKeys, kinds, grantCount });
+    const merge = (ids: readonly number[]) => this.visitFirst(ids, () => ({ ok: true, value: {} }));
+    const components = { clock, timers, options, blockedKeys, kinds, grantCount, merge };
+    const upkeep = queue && new Upkeep(this.#table, components);
     this.#served = queue && upkeep && { queue, upkeep };
   }
 

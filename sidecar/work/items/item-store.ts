@@ -235,6 +235,12 @@ export class ItemStore {
     return this.#foreign.get(ticket);
   }
 
+  /** Lets a further ticket name an item, or without a sequence no longer. */
+  setAlias(ticket: string, sequence: number | undefined): void {
+    if (sequence === undefined) this.#foreign.delete(ticket);
+    else this.#foreign.set(ticket, sequence);
+  }
+
   /** Turns change tracking on or off. */
   trackChanges(enabled: boolean): void {
     this.#changed = enabled ? (this.#changed ?? new Set()) : undefined;

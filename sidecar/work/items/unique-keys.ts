@@ -121,8 +121,22 @@ export class UniqueKeys {
   }
 }
 
+/**
+ * The delays and the start of an item after an add with a unique key. `runAt` names a time and
+ * debounces nothing, so no limit applies to it.
+ */
+export function startAfter(
+  add: { readonly addedAtMs: number; readonly delayMs: number; readonly hasRunAt: boolean },
+  replaced?: Item,
+): { readonly debounce: Debounce | undefined; readonly readyAtMs: number } {
+  const { addedAtMs, delayMs, hasRunAt } = add;
+  const before = replaced?.acquired === 0 ? replaced.debounce : undefined;
+  const debounce = hasRunAt ? undefined : debounceAfter(before, delayMs, addedAtMs);
+  return { debounce, readyAtMs: Math.min(addedAtMs + delayMs, latestStartMs(debounce)) };
+}
+
 /** The delays of an item after an add with this one. Undefined until an add has a delay. */
-export function debounceAfter(
+function debounceAfter(
   before: Debounce | undefined,
   delayMs: number,
   addedAtMs: number,
@@ -133,7 +147,7 @@ export function debounceAfter(
 }
 
 /** The time beyond which no add postpones the item. */
-export function latestStartMs(debounce: Debounce | undefined): number {
+function latestStartMs(debounce: Debounce | undefined): number {
   if (debounce === undefined) return Infinity;
   const { longestMs, firstAtMs, delayMs, changedAtMs } = debounce;
   return Math.min(changedAtMs + maxDelays * delayMs, firstAtMs + maxDelays * longestMs);

@@ -27,6 +27,9 @@ import {
 
 const maxOutcomeBytes = 16 * 1_048_576;
 
+/** The unique keys of one statement share this many unmerged adds. */
+const maxReadAdds = 2_000;
+
 /** A statement that still fails does so again within this time. */
 const problemShownMs = 15_000;
 
@@ -124,18 +127,21 @@ export class DemandTable {
         ...state,
         record: itemCodec.decode(Buffer.from(record, "base64")),
       }));
-      return { rows, states, spareRows: this.#namesOf(started?.spareRows) };
+      const read = await this.#withKeyRows(id, rows, { adds: 0, bytes: Number.MAX_SAFE_INTEGER });
+      return { ...read, states, spareRows: this.#namesOf(started?.spareRows) };
     },
     load: async ({ term, lanes, knownIds, maxBytes }, { id }) => {
       const columns = (["priority", "key", "fromUs", "count"] as const).map((column) =>
         lanes.map((lane) => lane[column]),
       );
       const known = `{${knownIds.join(",")}}`;
-      return { rows: await this.#rows("load", [id, term, ...columns, known, maxBytes]) };
+      const rows = await this.#rows("load", [id, term, ...columns, known, maxBytes]);
+      return this.#withKeyRows(id, rows, { adds: maxReadAdds, bytes: maxBytes });
     },
-    fetch: async ({ ids, watchedIds, maxBytes }, { id }) => ({
-      rows: await this.#rows("fetch", [id, ids, watchedIds, maxBytes]),
-    }),
+    fetch: async ({ ids, watchedIds, addIds, maxBytes }, { id }) => {
+      const rows = await this.#rows("fetch", [id, ids, watchedIds, addIds, maxBytes]);
+      return this.#withKeyRows(id, rows, { adds: maxReadAdds, bytes: maxBytes });
+    },
     write: async (write, { id }) => {
       const written = await this.#value<Written>("write", [
         id,
@@ -146,7 +152,7 @@ export class DemandTable {
     },
     survey: async ({ cursors }, { id }) => {
       const found = await this.database.surveys.call({ id, cursors, most: pageLanes });
-      return found ?? { lanes: [], overdueIds: [], hasMoreDue: false };
+      return found ?? { lanes: [], overdueIds: [], addIds: [], hasMoreDue: false };
     },
   };
 
@@ -171,6 +177,15 @@ export class DemandTable {
     const text = `select ${columnNames} from ${callOf(name, values)}`;
     const rows = await this.database.rows.query<Columns>(text, values);
     return rows.map((it) => rowOf(it, this.tickets, this.#components.readRequest));
+  }
+
+  /** Only the primary changes the items of a key, so a second transaction finds the same ones. */
+  async #withKeyRows(demand: number, rows: Row[], most: { adds: number; bytes: number }) {
+    const ids = rows.filter(({ uniqueKey }) => uniqueKey !== undefined).map(({ id }) => id);
+    if (ids.length === 0) return { rows, keyRows: [] };
+    const usedBytes = rows.reduce((sum, { item }) => sum + (item?.record.request.length ?? 0), 0);
+    const values = [demand, ids, most.adds, most.bytes - usedBytes];
+    return { rows, keyRows: await this.#rows("key_rows", values) };
   }
 
   #namesOf(spares: readonly Spare[] = []): RowName[] {

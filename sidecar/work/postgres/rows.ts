@@ -2,7 +2,14 @@
 import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { blankRecord } from "../items/state-records.ts";
-import { type Row, rowIdOf, type RowName, rowTickets, type Statement } from "../window/index.ts";
+import {
+  type Row,
+  type RowChange,
+  rowIdOf,
+  type RowName,
+  rowTickets,
+  type Statement,
+} from "../window/index.ts";
 
 /** The columns of the view `loaded` that a sidecar reads. */
 export interface Columns {
@@ -13,6 +20,12 @@ export interface Columns {
   readonly fairness_key: string;
   readonly ready_us: number;
   readonly has_item: boolean;
+  readonly is_of_key: boolean;
+  readonly unique_key: string | null;
+  readonly keeps_existing: boolean | null;
+  readonly merged_into: number | null;
+  readonly running_id: number | null;
+  readonly added_ms_ago: number | null;
   readonly age_ms: number;
   readonly ready_in_ms: number;
   readonly due_in_ms: number | null;
@@ -33,7 +46,8 @@ export interface Columns {
 export const columnNames =
   "id, secret, state, priority, fairness_key, ready_us, has_item, age_ms, ready_in_ms, due_in_ms, " +
   "deadline_in_ms, run_at_ms, sequence, contract_tag, ordering_key, idempotency_key, traceparent, " +
-  "kind, batch, max_attempts, request, record";
+  "kind, batch, max_attempts, request, record, is_of_key, unique_key, keeps_existing, " +
+  "merged_into, running_id, added_ms_ago";
 
 /** Encodes JSON by the Demand's contract. `problem` must not show the payload. */
 export type RequestReader = (
@@ -69,7 +83,9 @@ export class RowTickets {
 export function rowOf(columns: Columns, tickets: RowTickets, readRequest: RequestReader): Row {
   const { state, priority, fairness_key: key, ready_us: fromUs, request, contract_tag } = columns;
   const { id, ticket } = tickets.nameOf(columns.id, columns.secret);
-  if (!columns.has_item) return { id, ticket, state, priority, key, fromUs, item: undefined };
+  const uniqueKey = columns.is_of_key ? `${columns.kind ?? ""} ${columns.unique_key}` : undefined;
+  const mergedInto = columns.merged_into ?? undefined;
+  if (!columns.has_item) return { id, ticket, state, priority, key, fromUs, uniqueKey, mergedInto };
   const record = recordOf(columns);
   record.ticket = ticket;
   let problem: string | undefined;
@@ -82,7 +98,10 @@ export function rowOf(columns: Columns, tickets: RowTickets, readRequest: Reques
     if (record.request.length < Buffer.poolSize) record.request = new Uint8Array(record.request);
   }
   const item = { record, ageMs: columns.age_ms, sequence: columns.sequence ?? 0, problem };
-  return { id, ticket, state, priority, key, fromUs, item };
+  const row = { id, ticket, state, priority, key, fromUs, uniqueKey, item };
+  if (state !== "unmerged") return row;
+  const keepsExisting = columns.keeps_existing === true;
+  return { ...row, keepsExisting, runningId: columns.running_id ?? undefined };
 }
 
 /** The columns have the last word on the times, because surveys act on them. */
@@ -93,6 +112,13 @@ function recordOf(columns: Columns): ItemRecord {
   // These count within one queue, which is another at each load.
   record.position = 0;
   record.outcomeNumber = undefined;
+  if (record.debounce !== undefined && columns.added_ms_ago !== null) {
+    // A record does not age while it travels. Over many merges, that would move a debounce's limit.
+    const lostMs = columns.added_ms_ago - record.createdMsAgo;
+    record.createdMsAgo += lostMs;
+    record.debounce.firstMsAgo += lostMs;
+    record.debounce.changedMsAgo += lostMs;
+  }
   return record;
 }
 
@@ -106,6 +132,7 @@ function newRecord(columns: Columns): ItemRecord {
   record.fairnessKey = columns.fairness_key || undefined;
   record.orderingKey = columns.ordering_key ?? undefined;
   record.idempotencyKey = columns.idempotency_key ?? undefined;
+  record.uniqueKey = columns.unique_key ?? undefined;
   record.traceparent = columns.traceparent ?? "";
   record.kind = columns.kind ?? undefined;
   record.batch = columns.batch ?? undefined;
@@ -128,20 +155,26 @@ export function writeArguments(write: Statement<"write">): unknown[] {
   };
   return [
     column(({ id }) => id),
-    column(({ record }) => record.state),
+    column(({ record, isBlocked }) => (isBlocked ? "blocked" : record.state)),
     column(({ sequence }) => sequence),
     column(({ bytes }) => (end += bytes.length) - bytes.length),
     column(({ bytes }) => bytes.length),
     Buffer.concat(changes.map(({ bytes }) => bytes)),
     sparse(({ record }) => (record.state === "delayed" ? record.readyInMs : undefined)),
     sparse(({ record, isRedriven }) => (isRedriven ? record.deadlineInMs : undefined)),
-    sparse(({ isRedriven, goesBack }) => (isRedriven ? "redriven" : goesBack ? "back" : undefined)),
+    sparse(moveOf),
     sparse(({ failure }) => failure && storable(failure.code)),
     sparse(({ failure }) => failure?.pattern && storable(failure.pattern)),
     sparse(({ record }) => failedMsAgo(record)),
     sparse(({ record }) => (record.isRetryDelay === true ? "true" : undefined)),
     rareChanges(write),
   ];
+}
+
+function moveOf({ record, isRedriven, goesBack }: RowChange): string | undefined {
+  if (record?.isSuperseded === true) return "superseded";
+  if (isRedriven) return "redriven";
+  return goesBack ? "back" : undefined;
 }
 
 function failedMsAgo({ errors }: ItemRecord): number | undefined {
@@ -159,7 +192,7 @@ function encodeRecord(record: ItemRecord): Uint8Array {
   });
 }
 
-function rareChanges({ rows, states }: Statement<"write">): string | undefined {
+function rareChanges({ rows, states, merges }: Statement<"write">): string | undefined {
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
   const deleted = rows.flatMap(({ id, record }) => (record === undefined ? id : []));
   const added = rows.flatMap(({ id, record, isNew }) => {
@@ -169,10 +202,11 @@ function rareChanges({ rows, states }: Statement<"write">): string | undefined {
     const [{ kind }, request] = [record, base64(record.request)];
     return { id, secret, priority, runAtEpochMs, deadlineMs, kind, request };
   });
-  if (deleted.length + added.length + states.length === 0) return undefined;
+  if (deleted.length + added.length + states.length + merges.length === 0) return undefined;
   return JSON.stringify({
     added,
     deleted,
+    merges,
     states: states.map(({ sequence, record }) => ({
       sequence,
       item: record && rowIdOf(record.receiptFor),

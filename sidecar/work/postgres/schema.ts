@@ -21,7 +21,17 @@ import { batchLimits } from "../core/batch-id.ts";
 export const schemaVersion = 1;
 
 /** The files of sql/, in their order. */
-const files = ["tables", "terms", "adds", "batches", "window", "filters", "upkeep", "settings"];
+const files = [
+  "tables",
+  "terms",
+  "adds",
+  "batches",
+  "window",
+  "unique-keys",
+  "filters",
+  "upkeep",
+  "settings",
+];
 
 export interface SchemaOptions {
   /** The version that the database has. 0: it has none. */

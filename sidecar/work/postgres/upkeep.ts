@@ -11,7 +11,7 @@ import type { DemandOptions } from "../items/demand-options.ts";
 import type { FailureGroup } from "../items/failure-counts.ts";
 import { kindLimits } from "../items/kinds.ts";
 import type { ItemFilter } from "../items/item-filter.ts";
-import { type Row, rowIdOf } from "../window/index.ts";
+import { rowIdOf } from "../window/index.ts";
 import { callOf, type DemandTable } from "./demand-table.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
@@ -23,6 +23,9 @@ const sweptRows = 5_000;
 
 /** A count is sent at most this many blocked keys. It takes the rows of the others for free. */
 const maxBlockedKeys = 10_000;
+
+/** A search waits this long until the adds that have come before it are merged. */
+const maxMergeMs = 8_000;
 
 /** A survey that takes this long is reported for a minute. */
 const slowSurvey = { tookMs: 1_000, shownMs: 60_000 } as const;
@@ -49,12 +52,14 @@ export interface Counted<Counts> {
   readonly tookMs: number;
 }
 
+type CountedState = ItemState | "blocked";
+
 /** The rows in each state. A state without rows may be absent. */
-export type RowCounts = Readonly<Partial<Record<Row["state"], number>>>;
+export type RowCounts = Readonly<Partial<Record<CountedState, number>>>;
 
 export interface LabelCounts {
   /** The name null stands for the kinds beyond the limit. */
-  readonly kinds: readonly { name: string | null; state: Row["state"]; count: number }[];
+  readonly kinds: readonly { name: string | null; state: CountedState; count: number }[];
   readonly stalledBatches: NonNullable<DemandReport["stalledBatches"]>;
 }
 
@@ -84,6 +89,11 @@ export interface FoundRows {
   readonly through: number;
 }
 
+interface UnmergedRows {
+  readonly addIds: readonly number[];
+  readonly through: number;
+}
+
 export interface UpkeepComponents {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -93,6 +103,8 @@ export interface UpkeepComponents {
   readonly kinds: () => readonly string[];
   /** The grants of the engine so far. Undefined while a pause or a limit holds free rows back. */
   readonly grantCount: () => number | undefined;
+  /** Has the window merge these adds. Their write may still follow. */
+  readonly merge: (addIds: readonly number[]) => Promise<unknown>;
 }
 
 /** It lasts for one term. All methods that return a promise may throw a `DatabaseError`. */
@@ -205,10 +217,18 @@ export class Upkeep {
     );
     const named = filter.tickets?.flatMap((it) => rowIdOf(it) ?? []);
     const { id } = await this.#table.registration();
-    const values = [id, json, wanted, named, range.after, range.through, limit];
-    const found = await this.#value<FoundRows>("find", values);
-    if (found === undefined) throw new DatabaseError("AWAY", "The database has returned no row.");
-    return limit === 0 ? { ...found, last: range.after } : found;
+    const { clock, merge } = this.#components;
+    const untilMs = clock.nowMs() + maxMergeMs;
+    let { through } = range;
+    do {
+      const values = [id, json, wanted, named, range.after, through, limit];
+      const found = await this.#value<FoundRows | UnmergedRows>("find", values);
+      if (found === undefined) throw new DatabaseError("AWAY", "The database has returned no row.");
+      if ("ids" in found) return limit === 0 ? { ...found, last: range.after } : found;
+      through = found.through;
+      await merge(found.addIds);
+    } while (!this.#isClosed && clock.nowMs() < untilMs);
+    throw new DatabaseError("AWAY", "Earlier adds with unique keys are not merged yet. Try again.");
   }
 
   /** The ids of the first `limit` rows that match, or of all. It may take many statements. */

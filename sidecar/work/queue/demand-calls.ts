@@ -18,7 +18,7 @@ import type { Growth } from "../core/memory-charge.ts";
 import type { AddId } from "../items/receipts.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import type { ScheduledQueue } from "../items/schedules.ts";
-import { debounceAfter, latestStartMs } from "../items/unique-keys.ts";
+import { startAfter } from "../items/unique-keys.ts";
 
 type Call<T extends DemandInput["type"]> = Extract<DemandInput, { readonly type: T }>;
 
@@ -181,12 +181,11 @@ export class DemandCalls {
 
   #replace(item: Item, add: WaitingAdd, lifetimeMs: number, nowMs: number): void {
     const { request, contractTag, receivedAtMs, options } = add;
-    const { traceparent = "", delayMs = 0, maxAttempts } = options;
+    const { traceparent = "", maxAttempts } = options;
     const deadlineAtMs = receivedAtMs + lifetimeMs;
-    const debounce = debounceOf(add, item.acquired === 0 ? item : undefined);
+    const { debounce, readyAtMs } = startAfter(timesOf(add), item);
     const times = { deadlineAtMs, lifetimeMs, debounce, scheduledEpochMs: options.runAtEpochMs };
     const replacement = { request, contractTag, traceparent, maxAttempts, ...times };
-    const readyAtMs = Math.min(receivedAtMs + delayMs, latestStartMs(debounce));
     this.#state.store.replace(item, replacement, readyAtMs, nowMs);
     this.#replyWithExisting(add, item, nowMs);
   }
@@ -229,7 +228,7 @@ export class DemandCalls {
       batch,
       maxAttempts: options.maxAttempts,
       scheduledEpochMs: options.runAtEpochMs,
-      debounce: debounceOf(add, undefined),
+      debounce: options.uniqueKey === undefined ? undefined : startAfter(timesOf(add)).debounce,
       idempotencyKey: options.idempotencyKey,
       digest: options.idempotencyKey === undefined ? "" : this.#digestOf(add),
       traceparent: options.traceparent ?? "",
@@ -368,8 +367,6 @@ export class DemandCalls {
   }
 }
 
-/** `runAt` names a time and debounces nothing, so no limit applies to it. */
-function debounceOf({ options, receivedAtMs }: WaitingAdd, replaced: Item | undefined) {
-  if (options.uniqueKey === undefined || options.runAtEpochMs !== undefined) return undefined;
-  return debounceAfter(replaced?.debounce, options.delayMs ?? 0, receivedAtMs);
+function timesOf({ options: { delayMs = 0, runAtEpochMs }, receivedAtMs }: WaitingAdd) {
+  return { addedAtMs: receivedAtMs, delayMs, hasRunAt: runAtEpochMs !== undefined };
 }

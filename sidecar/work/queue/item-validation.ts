@@ -126,21 +126,11 @@ const keyInBatch = invalid(
     "exactly once anyway. Leave it out.",
 );
 
-/** What else an add must meet if the items of its queue are rows. */
-export function validateRowOptions(
+/** `validateItem` cannot check this, because it does not know the time. */
+export function validateTimeUntilRunAt(
   options: AddOptions,
   nowEpochMs: number,
 ): WorkRefusal | undefined {
-  if (options.uniqueKey !== undefined) {
-    const detail =
-      "A Demand with durability Postgres has no unique keys. Leave it out, or use a Demand with " +
-      "durability Replicated.";
-    return { code: "INVALID_ARGUMENT", detail };
-  }
-  return validateTimeUntilRunAt(options, nowEpochMs);
-}
-
-function validateTimeUntilRunAt(options: AddOptions, nowEpochMs: number): WorkRefusal | undefined {
   const { runAtEpochMs } = options;
   if (runAtEpochMs === undefined || validateRunAt(options) !== undefined) return undefined;
   return validateTimes({ ...options, delayMs: Math.max(0, Math.ceil(runAtEpochMs - nowEpochMs)) });

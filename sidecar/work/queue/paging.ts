@@ -1,8 +1,10 @@
 /** Moves items into and out of a queue whose items are rows. ../window/window.ts explains it. */
 import { Item, type KnownItem } from "../core/item.ts";
 import type { RestoredRecord } from "../items/state-records.ts";
+import { startAfter } from "../items/unique-keys.ts";
 import type { DemandState } from "./demand-state.ts";
 import { failingOf } from "./demand-views.ts";
+import { itemFromRecord } from "./item-record.ts";
 import { restoreRecord } from "./restore.ts";
 
 export interface LoadOptions {
@@ -10,6 +12,17 @@ export interface LoadOptions {
   readonly isParked: boolean;
   /** Why its request does not fit the contract. An item that waits is then dead. */
   readonly problem?: string | undefined;
+  /** It is an add that `merge` has found no item for. */
+  readonly isAdd: boolean;
+}
+
+/** The row of an add with a unique key. ../window/merges.ts explains it. */
+export interface UnmergedAdd
+  extends Omit<RestoredRecord, "sequence">,
+    Pick<LoadOptions, "problem"> {
+  readonly keepsExisting: boolean;
+  /** An item that has had a lease since the add was made. */
+  readonly runningSequence: number | undefined;
 }
 
 /** Neither loading nor forgetting an item counts as a change of its record. */
@@ -53,17 +66,46 @@ export class Paging {
     restoreRecord(this.#state, restored, nowMs);
   }
 
-  load(restored: RestoredRecord, { isParked, problem }: LoadOptions, nowMs: number): void {
-    const { store, settler } = this.#state;
+  load(restored: RestoredRecord, { isParked, problem, isAdd }: LoadOptions, nowMs: number): void {
+    const { store } = this.#state;
     const { sequence, record } = restored;
     if (isParked) store.ready.parked.add(sequence);
     restoreRecord(this.#state, restored, nowMs);
     const item = store.get(sequence);
     // A lease whose worker has restarted does not continue, and its row must say so.
     if (record.state !== "leased" || item?.state === "leased") store.unmarkChanged(sequence);
-    const isWaiting = item?.state === "ready" || item?.state === "delayed";
-    if (problem === undefined || !isWaiting) return;
-    settler.withdraw(item, "dead", { code: "INVALID_PAYLOAD", message: problem }, nowMs);
+    if (item?.state !== "ready" && item?.state !== "delayed") return;
+    if (isAdd) item.debounce = startAfter(timesOf(item, restored)).debounce;
+    this.#reviewWaiting(item, problem, nowMs);
+  }
+
+  /** @returns the sequence of the item that has taken the add, or undefined if none may. */
+  merge(given: UnmergedAdd, nowMs: number): number | undefined {
+    const { store } = this.#state;
+    const { uniqueKeys } = store.ready;
+    const add = itemFromRecord(given.record, 0, given.recordedAtMs);
+    if (given.keepsExisting) return uniqueKeys.last(add)?.sequence;
+    const item = uniqueKeys.replaceable(add);
+    if (item === undefined || item.sequence === given.runningSequence) return undefined;
+    const { debounce, readyAtMs } = startAfter(timesOf(add, given), item);
+    const { request, contractTag, traceparent, maxAttempts } = add;
+    const { deadlineAtMs, lifetimeMs, scheduledEpochMs } = add;
+    const times = { deadlineAtMs, lifetimeMs, scheduledEpochMs, debounce };
+    const replacement = { request, contractTag, traceparent, maxAttempts, ...times };
+    store.replace(item, replacement, readyAtMs, nowMs);
+    this.#reviewWaiting(item, given.problem, nowMs);
+    return item.sequence;
+  }
+
+  /** See `ItemStore.setAlias`. */
+  setAlias(ticket: string, sequence: number | undefined): void {
+    this.#state.store.setAlias(ticket, sequence);
+  }
+
+  /** Whether an item is ready, but waits for another of its unique key. */
+  isBehind(sequence: number): boolean {
+    const item = this.get(sequence);
+    return item?.state === "ready" && this.#isSecond(item);
   }
 
   /** From now on, a dead item that is redriven is not granted until `unpark`. */
@@ -123,4 +165,29 @@ export class Paging {
     const items = [...this.#state.store.all()].filter((it) => it instanceof Item);
     return items.filter(({ state }) => state === "ready").sort((a, b) => a.order - b.order);
   }
+
+  /**
+   * Ends a waiting item whose request is invalid. The second item of a unique key is parked
+   * instead, and so is loaded again when it is the first.
+   */
+  #reviewWaiting(item: Item, problem: string | undefined, nowMs: number): void {
+    const { store, settler } = this.#state;
+    if (this.#isSecond(item)) store.ready.parked.add(item.sequence);
+    else if (problem !== undefined) {
+      // A key has only one dead item that may be redriven.
+      const superseded = store.ready.uniqueKeys.supersedeDead(item);
+      if (superseded !== undefined) store.markChanged(superseded);
+      settler.withdraw(item, "dead", { code: "INVALID_PAYLOAD", message: problem }, nowMs);
+    }
+  }
+
+  #isSecond(item: Item): boolean {
+    return (this.#state.store.ready.uniqueKeys.first(item) ?? item) !== item;
+  }
+}
+
+/** The row of an add has not changed since it was made, so its record has the whole delay. */
+function timesOf(add: Item, { record, recordedAtMs }: Omit<RestoredRecord, "sequence">) {
+  const hasRunAt = add.scheduledEpochMs !== undefined;
+  return { addedAtMs: recordedAtMs, delayMs: Math.round(record.readyInMs), hasRunAt };
 }

@@ -14,6 +14,7 @@ import type { DemandQueue } from "../queue/demand-queue.ts";
 import { itemMessageOf } from "../queue/item-record.ts";
 import type { ItemInfo } from "../core/item.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
+import { Followers } from "./followers.ts";
 import type { Outgoing } from "./pod-events.ts";
 import { inMessages } from "./pod-messages.ts";
 import type { ReplicaLog } from "./replica-log.ts";
@@ -56,6 +57,7 @@ export class ForwardedAdds {
   readonly #lookUp: ((ticket: string) => boolean) | undefined;
   /** The pods that await the outcome of an open item, by `#nameOf` it. */
   readonly #watchers = new ChurnMap<number | string, NodeId[]>();
+  readonly #followers = new Followers();
   readonly #diskRefusals: Sender[] = [];
   /** The tickets that pods have begun to await, one list for each message. */
   readonly #watchLists: { readonly sender: Sender; readonly tickets: readonly string[] }[] = [];
@@ -108,11 +110,8 @@ export class ForwardedAdds {
   /** The queue now has the item of this ticket, if it exists. */
   lookedUp(ticket: string): void {
     const item = this.#queue.item(this.#queue.sequenceOfForeign(ticket) ?? 0);
-    if (item !== undefined && item.outcome === undefined) return;
-    for (const nodeId of this.#watchers.get(ticket) ?? []) {
-      this.#senders.get(nodeId)?.ended.push({ ticket, item });
-    }
-    this.#watchers.delete(ticket);
+    if (item === undefined || item.outcome !== undefined) this.#endWatch(ticket, item);
+    else if (this.#watchers.has(ticket)) this.#followers.add(ticket, item.ticket);
   }
 
   /** Drops a pod's watches, and its adds that wait for capacity. It repeats them if it returns. */
@@ -189,6 +188,7 @@ export class ForwardedAdds {
       sender.ended.push({ ticket, item });
       return;
     }
+    if (item !== undefined) this.#followers.add(ticket, item.ticket);
     const name = this.#nameOf({ ticket, sequence });
     const watchers = this.#watchers.get(name) ?? [];
     if (!watchers.includes(sender.nodeId)) this.#watchers.set(name, [...watchers, sender.nodeId]);
@@ -198,7 +198,17 @@ export class ForwardedAdds {
     const watchers = this.#watchers.get(name) ?? [];
     const index = watchers.indexOf(nodeId);
     if (index >= 0) watchers.splice(index, 1);
-    if (watchers.length === 0) this.#watchers.delete(name);
+    if (watchers.length > 0) return;
+    this.#watchers.delete(name);
+    if (typeof name === "string") this.#followers.delete(name);
+  }
+
+  #endWatch(ticket: string, item: ItemInfo | undefined): void {
+    for (const nodeId of this.#watchers.get(ticket) ?? []) {
+      this.#senders.get(nodeId)?.ended.push({ ticket, item });
+    }
+    this.#watchers.delete(ticket);
+    this.#followers.delete(ticket);
   }
 
   /** A sequence is faster, but an item gets another each time that it is loaded. */
@@ -213,6 +223,8 @@ export class ForwardedAdds {
       this.#senders.get(nodeId)?.ended.push({ ticket, item });
     }
     this.#watchers.delete(this.#nameOf(item));
+    if (this.#lookUp === undefined) return;
+    for (const it of this.#followers.of(item.ticket)) this.#endWatch(it, item);
   }
 }
 

@@ -19,13 +19,18 @@ const maxDelayMs = 1_000;
 /** The limits of the outcomes that stay, for settlements that are sent again. */
 const recentLimits = { bytes: 16 * 1_048_576, ageMs: 600_000 } as const;
 
+export type LoadCause = "start" | "lane" | "guest";
+
 interface Entry {
   readonly id: number;
   readonly sequence: number;
   /** These are the item's numbers as its row has them. */
   run: number;
   holds: number;
-  /** The calls that are about to read it. */
+  isBlocked: boolean;
+  /** Its kind and its unique key, while it is open, or dead and not superseded. */
+  key: string | undefined;
+  /** The calls that are about to read it, and the merges into it that are not written. */
   visitors: number;
   /** Since when it is among the recent outcomes. */
   endedAtMs: number | undefined;
@@ -35,6 +40,7 @@ export class LoadedRows {
   readonly #queue: DemandQueue;
   readonly #bySequence = new ChurnMap<number, Entry>();
   readonly #byId = new ChurnMap<number, Entry>();
+  readonly #byKey = new ChurnMap<string, readonly Entry[]>();
   /** The ids of the rows that may be ready in the table. */
   readonly #openIds = new Set<number>();
   /** The recent outcomes, the oldest first. */
@@ -44,6 +50,7 @@ export class LoadedRows {
   /** The sequences that the running write has. */
   #inWrite: ReadonlySet<number> = new Set();
   readonly #toReview = new Set<Entry>();
+  #hasReadyLeft = false;
 
   constructor(queue: DemandQueue) {
     this.#queue = queue;
@@ -63,11 +70,25 @@ export class LoadedRows {
     return this.#byId.get(id)?.sequence;
   }
 
+  idOf(sequence: number): number | undefined {
+    return this.#bySequence.get(sequence)?.id;
+  }
+
+  /** Whether the queue has the row, and no add in the table can change it. */
+  isCurrent(id: number): boolean {
+    const entry = this.#byId.get(id);
+    return entry !== undefined && entry.key === undefined;
+  }
+
+  hasVisitors(id: number): boolean {
+    return (this.#byId.get(id)?.visitors ?? 0) > 0;
+  }
+
   /**
    * Gives the queue a row that it does not have.
    * @param why `start` continues its lease or its outcome. A `guest` leaves when nobody visits it.
    */
-  load({ id, item, state }: Row, why: "start" | "lane" | "guest", nowMs: number): void {
+  load({ id, item, state, uniqueKey }: Row, why: LoadCause, nowMs: number): void {
     if (item === undefined || this.#byId.get(id) !== undefined) return;
     const { paging } = this.#queue;
     const { record, ageMs, problem } = item;
@@ -77,11 +98,18 @@ export class LoadedRows {
     const sequence = isFree ? item.sequence : paging.nextSequence();
     const restored = { record, sequence, recordedAtMs: nowMs - Math.max(0, ageMs) };
     // A lease goes on although its row no longer fits the contract, but no other one follows it.
-    paging.load(restored, { isParked: why === "guest" || problem !== undefined, problem }, nowMs);
+    const isParked = why === "guest" || problem !== undefined;
+    paging.load(restored, { isParked, problem, isAdd: state === "unmerged" }, nowMs);
     const entry = this.#add(id, sequence, { run: record.run, holds: record.holds ?? 0 });
     if (record.outcome === undefined) this.#openIds.add(id);
     else if (why === "start") this.#retain(entry, nowMs);
     if (why === "guest") this.#toReview.add(entry);
+    if (uniqueKey === undefined) return;
+    entry.key = uniqueKey;
+    this.#byKey.set(entry.key, [...this.#ofKey(entry), entry]);
+    entry.isBlocked = state === "blocked";
+    if (state === "unmerged" || this.#isBlockStale(entry)) this.#unwritten.add(sequence);
+    this.#toReview.add(entry);
   }
 
   /** Keeps a row from leaving, or lets it leave again. */
@@ -112,7 +140,12 @@ export class LoadedRows {
       }
       const [run, holds] = [record?.run ?? entry.run, record?.holds ?? 0];
       const sleeps = item?.state === "delayed" && item.order === 0;
-      const moves = { isRedriven: run > entry.run, goesBack: holds > entry.holds || sleeps };
+      if (entry.key !== undefined) this.#updateBlocks(entry);
+      const moves = {
+        isRedriven: run > entry.run,
+        goesBack: holds > entry.holds || sleeps,
+        isBlocked: entry.isBlocked,
+      };
       const failure = item && failureIn(item);
       rows.push({ id: entry.id, sequence, record, isNew: known === undefined, ...moves, failure });
       entry.run = run;
@@ -135,6 +168,7 @@ export class LoadedRows {
       entry.endedAtMs = undefined;
       if (record?.outcome === undefined) continue;
       this.#openIds.delete(id);
+      if (record.state !== "dead" || record.isSuperseded === true) this.#leaveKey(entry);
       // Only a worker sends a settlement again.
       if (record.lease !== undefined) this.#retain(entry, nowMs);
     }
@@ -153,28 +187,35 @@ export class LoadedRows {
       if (fits && (entry.endedAtMs ?? 0) > oldMs) break;
       this.#ended.delete(entry);
       entry.endedAtMs = undefined;
-      if (this.#isSettled(entry)) this.#reviewOne(entry, nowMs);
+      if (this.#mayLeave(entry, nowMs)) this.#leave(entry, nowMs);
     }
-    let hasReadyLeft = false;
     for (const entry of this.#toReview) {
-      if (!this.#isSettled(entry)) continue;
-      const isReady = this.#queue.paging.get(entry.sequence)?.state === "ready";
-      if (this.#reviewOne(entry, nowMs) && isReady) hasReadyLeft = true;
+      if (this.#mayLeave(entry, nowMs)) this.#leave(entry, nowMs);
     }
     this.#toReview.clear();
+    const hasReadyLeft = this.#hasReadyLeft;
+    this.#hasReadyLeft = false;
     return hasReadyLeft;
   }
 
   /** Drops a ready item, unless it must stay. @returns whether it has left. */
-  drop({ sequence, ticket }: Item): boolean {
+  drop({ sequence, ticket }: Item, nowMs: number): boolean {
     const entry = this.#bySequence.get(sequence);
     if (entry === undefined || !this.#isSettled(entry) || this.#isOfSchedule(ticket)) return false;
-    this.#forget(entry);
-    return true;
+    return this.#leave(entry, nowMs);
   }
 
   #add(id: number, sequence: number, { run, holds }: Pick<Entry, "run" | "holds">): Entry {
-    const entry = { id, sequence, run, holds, visitors: 0, endedAtMs: undefined };
+    const entry = {
+      id,
+      sequence,
+      run,
+      holds,
+      isBlocked: false,
+      key: undefined,
+      visitors: 0,
+      endedAtMs: undefined,
+    };
     this.#bySequence.set(sequence, entry);
     this.#byId.set(id, entry);
     return entry;
@@ -190,20 +231,27 @@ export class LoadedRows {
     return visitors === 0 && !this.#unwritten.has(sequence) && !this.#inWrite.has(sequence);
   }
 
-  /** @returns whether it has left. */
-  #reviewOne(entry: Entry, nowMs: number): boolean {
-    if (this.#byId.get(entry.id) !== entry) return false;
+  /** The item of a schedule must stay, and so ceases to be a guest here. */
+  #mayLeave(entry: Entry, nowMs: number): boolean {
+    if (!this.#isSettled(entry) || this.#byId.get(entry.id) !== entry) return false;
     const { paging } = this.#queue;
     const item = paging.get(entry.sequence);
-    if (item instanceof Item && item.outcome === undefined) {
-      const isFar = item.state === "delayed" && item.delayedUntilMs - nowMs > maxDelayMs;
-      if (item.state === "leased" || !(isFar || paging.isParked(entry.sequence))) return false;
-      if (this.#isOfSchedule(item.ticket)) {
-        paging.unpark(entry.sequence);
-        return false;
-      }
-    } else if (item !== undefined && entry.endedAtMs !== undefined) return false;
-    this.#forget(entry);
+    if (!(item instanceof Item) || item.outcome !== undefined) return true;
+    const isFar = item.state === "delayed" && item.delayedUntilMs - nowMs > maxDelayMs;
+    if (item.state === "leased" || !(isFar || paging.isParked(entry.sequence))) return false;
+    if (!this.#isOfSchedule(item.ticket)) return true;
+    paging.unpark(entry.sequence);
+    return false;
+  }
+
+  /**
+   * The rows of a unique key leave together. A recent outcome stays in any case.
+   * @returns false if another row of its key must stay.
+   */
+  #leave(entry: Entry, nowMs: number): boolean {
+    const all = entry.key === undefined ? [entry] : this.#ofKey(entry);
+    if (!all.every((it) => it === entry || this.#mayLeave(it, nowMs))) return false;
+    for (const it of all) if (it.endedAtMs === undefined) this.#forget(it);
     return true;
   }
 
@@ -212,7 +260,33 @@ export class LoadedRows {
     return this.#queue.schedules().some((it) => it.ticket === ticket);
   }
 
+  #ofKey({ key }: Entry): readonly Entry[] {
+    return (key === undefined ? undefined : this.#byKey.get(key)) ?? [];
+  }
+
+  #isBlockStale({ sequence, isBlocked }: Entry): boolean {
+    return isBlocked !== this.#queue.paging.isBehind(sequence);
+  }
+
+  /** The write that ends the first item of a unique key must also free the second. */
+  #updateBlocks(entry: Entry): void {
+    entry.isBlocked = this.#queue.paging.isBehind(entry.sequence);
+    for (const it of this.#ofKey(entry))
+      if (this.#isBlockStale(it)) this.#unwritten.add(it.sequence);
+  }
+
+  #leaveKey(entry: Entry): void {
+    if (entry.key === undefined) return;
+    const others = this.#ofKey(entry).filter((it) => it !== entry);
+    if (others.length === 0) this.#byKey.delete(entry.key);
+    else this.#byKey.set(entry.key, others);
+    entry.key = undefined;
+    for (const it of others) this.#toReview.add(it);
+  }
+
   #forget(entry: Entry): void {
+    this.#hasReadyLeft ||= this.#queue.paging.get(entry.sequence)?.state === "ready";
+    this.#leaveKey(entry);
     this.#queue.paging.forget(entry.sequence);
     this.#bySequence.delete(entry.sequence);
     this.#byId.delete(entry.id);

@@ -50,10 +50,38 @@ export interface RowName {
 
 /** `fromUs` is the row's own time. */
 export interface Row extends RowName, Lane {
-  /** A `blocked` row waits for an earlier one of its ordering key. */
-  readonly state: ItemState | "blocked";
+  /** A `blocked` row waits for an earlier one of its ordering key or unique key. */
+  readonly state: ItemState | "blocked" | "unmerged" | "merged";
+  /**
+   * Its kind and its unique key, if it is open, or dead and not superseded. The queue then takes
+   * its item from `keyRows`.
+   */
+  readonly uniqueKey: string | undefined;
+  /** The id of a merged add's item. */
+  readonly mergedInto?: number | undefined;
+  /** An unmerged add leaves an open item of its key as it is. */
+  readonly keepsExisting?: boolean;
+  /** The id of an item that has had a lease since this unmerged add was made. */
+  readonly runningId?: number | undefined;
   /** Absent if the statement had no room for it, or was not to load it. */
   readonly item?: (AgedRecord & { readonly problem?: string | undefined }) | undefined;
+}
+
+export interface ReadRows {
+  readonly rows: readonly Row[];
+  /**
+   * These are the rows of the unique keys in `rows`, for as many keys as there was room. Each key
+   * has its dead item, its open items and its first unmerged adds, in this order.
+   */
+  readonly keyRows: readonly Row[];
+}
+
+/** Some adds have become a part of an item. */
+export interface Merge {
+  readonly itemId: number;
+  readonly addIds: number[];
+  /** The add whose request the item has now. Undefined if it has kept its own. */
+  requestId: number | undefined;
 }
 
 export interface RowChange {
@@ -67,6 +95,8 @@ export interface RowChange {
   readonly isRedriven: boolean;
   /** It has held its fairness key, or sleeps, and goes behind the others of its lane when due. */
   readonly goesBack: boolean;
+  /** It is ready, but waits for the first item of its unique key. */
+  readonly isBlocked: boolean;
   /** Why it has failed. With a `pattern`, the code is that of its message group. */
   readonly failure: { readonly code: string; readonly pattern?: string | undefined } | undefined;
 }
@@ -95,16 +125,21 @@ interface Requests {
     readonly knownIds: readonly number[];
     readonly maxBytes: number;
   };
-  /** Reads rows in this order. Those of `watchedIds` get their item only if it has ended. */
+  /**
+   * Reads rows in this order. Those of `watchedIds` get their item only if it has ended, and those
+   * of `addIds` are read only if they are unmerged. A merged add comes with the row of its item.
+   */
   fetch: {
     readonly ids: readonly number[];
     readonly watchedIds: readonly number[];
+    readonly addIds: readonly number[];
     readonly maxBytes: number;
   };
   /** Commits changes, and frees the next row of each ordering key whose first has ended. */
   write: {
     readonly term: number;
     readonly rows: readonly RowChange[];
+    readonly merges: readonly Merge[];
     readonly states: readonly StateChange[];
   };
   /**
@@ -118,19 +153,19 @@ interface Results {
   claim: { readonly term: Term | undefined; readonly remainingMs: number };
   resign: object;
   /** `rows` has the leased ones, those of schedules, and the last outcomes, the oldest first. */
-  start: {
-    readonly rows: readonly Row[];
+  start: ReadRows & {
     readonly states: readonly AgedRecord[];
     readonly spareRows: readonly RowName[];
   };
-  load: { readonly rows: readonly Row[] };
-  fetch: { readonly rows: readonly Row[] };
+  load: ReadRows;
+  fetch: ReadRows;
   /** `spareRows` has one for each new row. */
   write: { readonly freed: readonly Lane[]; readonly spareRows: readonly RowName[] };
-  /** `hasMoreDue`: it has not made all due rows ready. */
+  /** `addIds` are the oldest unmerged adds. `hasMoreDue`: more of them or of due rows are left. */
   survey: {
     readonly lanes: readonly Lane[];
     readonly overdueIds: readonly number[];
+    readonly addIds: readonly number[];
     readonly hasMoreDue: boolean;
   };
 }

@@ -1,7 +1,8 @@
 /** The calls and watches that need rows which the window does not have. window.ts explains it. */
 import type { ForwardedAdds } from "../replication/index.ts";
 import type { LoadedRows } from "./loaded-rows.ts";
-import { type Row, rowIdOf, type Statement } from "./table.ts";
+import type { Merges } from "./merges.ts";
+import { type ResultOf, type Row, rowIdOf, type Statement } from "./table.ts";
 
 /** The most rows that one statement fetches. */
 const maxFetchedRows = 1_000;
@@ -19,6 +20,7 @@ export interface Visited {
 
 interface Components {
   readonly rows: LoadedRows;
+  readonly merges: Pick<Merges, "itemIdOf">;
   readonly adds: () => Pick<ForwardedAdds, "lookedUp">;
   readonly emit: (visited: Visited) => void;
 }
@@ -32,6 +34,7 @@ export class Visits {
   /** The watched tickets whose rows have not been read, with their ids. */
   readonly #watched = new Map<string, number>();
   #overdueIds: readonly number[] = [];
+  #addIds: readonly number[] = [];
   /** The visits and tickets of the running statement. */
   #fetching = { visits: new Array<number>(), tickets: new Array<string>() };
 
@@ -47,7 +50,7 @@ export class Visits {
   visit(visit: number, ids: readonly number[]): void {
     const { rows } = this.#components;
     this.#waiting.set(visit, ids.slice(0, maxFetchedRows));
-    if (ids.every((id) => rows.sequenceOf(id) !== undefined)) this.#reply(visit, new Set());
+    if (ids.every((id) => rows.isCurrent(id))) this.#reply(visit, new Set());
   }
 
   leave(visit: number): void {
@@ -62,14 +65,17 @@ export class Visits {
     return id !== undefined;
   }
 
-  /** A row that is past its deadline expires when it is loaded. */
-  expire(ids: readonly number[]): void {
-    this.#overdueIds = ids;
+  /** A row that is past its deadline expires when it is loaded, and an add is merged. */
+  surveyed({ overdueIds, addIds }: ResultOf<"survey">): void {
+    this.#overdueIds = overdueIds;
+    this.#addIds = addIds;
   }
 
   /** @returns undefined if no row is needed. */
   plan(maxBytes: number): Statement<"fetch"> | undefined {
-    if (this.#waiting.size + this.#watched.size + this.#overdueIds.length === 0) return undefined;
+    const addIds = this.#addIds;
+    const surveyed = this.#overdueIds.length + addIds.length;
+    if (this.#waiting.size + this.#watched.size + surveyed === 0) return undefined;
     const [visits, ids, tickets, watchedIds]: [number[], number[], string[], number[]] = [
       [],
       [],
@@ -83,31 +89,37 @@ export class Visits {
     }
     ids.push(...this.#overdueIds);
     this.#overdueIds = [];
+    this.#addIds = [];
     for (const [ticket, id] of this.#watched) {
       if (tickets.length === maxFetchedRows) break;
       tickets.push(ticket);
       watchedIds.push(id);
     }
     this.#fetching = { visits, tickets };
-    const isAbsent = (id: number): boolean => this.#components.rows.sequenceOf(id) === undefined;
+    const isAbsent = (id: number): boolean => !this.#components.rows.isCurrent(id);
     const absent = {
       ids: [...new Set(ids)].filter(isAbsent),
       watchedIds: watchedIds.filter(isAbsent),
     };
-    return { name: "fetch", ...absent, maxBytes };
+    return { name: "fetch", ...absent, addIds, maxBytes };
   }
 
   /** Call it when the rows of the result have been loaded. */
   fetched(result: readonly Row[]): void {
-    const { rows, adds } = this.#components;
-    const left = result.filter(({ id }) => rows.sequenceOf(id) === undefined);
-    const leftIds = new Set(left.map(({ id }) => id));
+    const { rows, merges, adds } = this.#components;
+    const leftIds = new Set<number>();
+    for (const { id, uniqueKey, item } of result) {
+      if (rows.sequenceOf(merges.itemIdOf(id)) === undefined || (uniqueKey && !item))
+        leftIds.add(id);
+    }
+    for (const { id } of result) if (leftIds.has(merges.itemIdOf(id))) leftIds.add(id);
+    const left = result.filter(({ id }) => leftIds.has(id));
     for (const visit of this.#fetching.visits) this.#reply(visit, leftIds);
     const states = new Map(left.map(({ ticket, state }) => [ticket, state]));
     for (const ticket of this.#fetching.tickets) {
       const state = states.get(ticket);
       const isOpen = state === "ready" || state === "delayed" || state === "blocked";
-      // The statement had no room for its outcome.
+      // The statement had no room for its outcome, or for the item of a merged add.
       if (state !== undefined && !isOpen) continue;
       this.#watched.delete(ticket);
       if (!isOpen) adds().lookedUp(ticket);
@@ -116,11 +128,11 @@ export class Visits {
 
   /** @param leftIds the rows for which the statement had no room. */
   #reply(visit: number, leftIds: ReadonlySet<number>): void {
-    const { rows, emit } = this.#components;
+    const { rows, merges, emit } = this.#components;
     const all = this.#waiting.get(visit) ?? [];
     const end = all.findIndex((id) => leftIds.has(id));
     if (end === 0) return;
-    const ids = end < 0 ? all : all.slice(0, end);
+    const ids = (end < 0 ? all : all.slice(0, end)).map((id) => merges.itemIdOf(id));
     const loaded = ids.filter((id) => rows.sequenceOf(id) !== undefined);
     for (const id of loaded) rows.countVisitor(id, 1);
     this.#waiting.delete(visit);

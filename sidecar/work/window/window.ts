@@ -32,6 +32,8 @@
  * is no race. A row that commits late may be the first beside one that runs. The engine holds it
  * back.
  *
+ * **Unique keys.** Such an add is an insert too, which the primary then merges (merges.ts).
+ *
  * **Guests.** A call about a row outside the window *visits* it: the row is loaded, but parked, so
  * that it is not granted. The engine then cancels, redrives or expires it like any other item, and
  * it leaves after its write (visits.ts).
@@ -51,8 +53,9 @@ import {
 } from "../replication/index.ts";
 import { Lanes } from "./lanes.ts";
 import { LoadedRows } from "./loaded-rows.ts";
+import { Merges } from "./merges.ts";
 import { Surveys } from "./surveys.ts";
-import type { EndedStatement, ResultOf, Row, RowName, Statement } from "./table.ts";
+import type { EndedStatement, ReadRows, ResultOf, Row, RowName, Statement } from "./table.ts";
 import { type Visited, Visits } from "./visits.ts";
 
 const mebibyte = 1_048_576;
@@ -85,6 +88,7 @@ export class Window {
   readonly #term: number;
   readonly #components: WindowComponents;
   readonly #rows: LoadedRows;
+  readonly #merges: Merges;
   readonly #lanes: Lanes;
   readonly #surveys: Surveys;
   readonly #spareRows: RowName[] = [];
@@ -109,9 +113,15 @@ export class Window {
     this.queue.trackChanges(true);
     this.held = new HeldEffects(this.queue);
     this.#rows = new LoadedRows(this.queue);
+    this.#merges = new Merges(this.queue, this.#rows);
     this.#lanes = new Lanes(this.queue.paging);
     this.#surveys = new Surveys(nowMs);
-    this.visits = new Visits({ rows: this.#rows, adds: () => this.adds, emit: components.emit });
+    this.visits = new Visits({
+      rows: this.#rows,
+      merges: this.#merges,
+      adds: () => this.adds,
+      emit: components.emit,
+    });
     this.adds = new ForwardedAdds(this.queue, undefined, (it) => this.visits.watch(it));
     this.#lastTickMs = nowMs;
     this.#run({ name: "start", term, spareRows }, nowMs);
@@ -172,11 +182,9 @@ export class Window {
     if (ended.name === "start") this.#start(ended.result, nowMs);
     else if (ended.name === "write") this.#written(ended.statement, ended.result, nowMs);
     else if (ended.name === "load") {
-      this.#load(ended.result.rows, "lane", nowMs);
-      this.#lanes.loaded(ended.statement.lanes, ended.result.rows);
+      this.#lanes.loaded(ended.statement.lanes, this.#load(ended.result, "lane", nowMs));
     } else if (ended.name === "fetch") {
-      this.#load(ended.result.rows, "guest", nowMs);
-      this.visits.fetched(ended.result.rows);
+      this.visits.fetched(this.#load(ended.result, "guest", nowMs));
     }
     return true;
   }
@@ -205,7 +213,7 @@ export class Window {
   }
 
   get #needsWrite(): boolean {
-    return this.#hasHeldEffects || this.#rows.hasUnwritten;
+    return this.#hasHeldEffects || this.#rows.hasUnwritten || this.#merges.hasUnwritten;
   }
 
   get #surveyAtMs(): number {
@@ -216,27 +224,29 @@ export class Window {
     return Math.min(windowLimits.bytes, this.#components.options().queue.maxBytes);
   }
 
-  #start({ rows, states, spareRows: spare }: ResultOf<"start">, nowMs: number): void {
+  #start({ states, spareRows: spare, ...read }: ResultOf<"start">, nowMs: number): void {
     for (const { record, sequence, ageMs } of states) {
       this.queue.paging.loadState({ record, sequence, recordedAtMs: nowMs - ageMs }, nowMs);
     }
-    for (const row of rows) this.#rows.load(row, "start", nowMs);
+    this.#merges.load(read, "start", nowMs);
     this.#spareRows.push(...spare);
     this.#isStarted = true;
     this.queue.resume(nowMs);
     this.queue.begin(nowMs);
   }
 
-  #load(rows: readonly Row[], why: "lane" | "guest", nowMs: number): void {
-    if (this.#isEnding) return;
-    for (const row of rows) this.#rows.load(row, why, nowMs);
+  #load(read: ReadRows, why: "lane" | "guest", nowMs: number): readonly Row[] {
+    if (this.#isEnding) return read.rows;
+    const rows = this.#merges.load(read, why, nowMs);
     // An item that is past its deadline must not be granted.
     this.queue.begin(nowMs);
+    return rows;
   }
 
   #written(statement: Statement<"write">, result: ResultOf<"write">, nowMs: number): void {
     this.#finishedWrites += 1;
     this.#rows.written(statement, nowMs);
+    this.#merges.written(statement.merges);
     this.#lanes.freed(result.freed);
     this.#spareRows.push(...result.spareRows);
     if (statement.rows.length > 0) this.#surveys.busy(nowMs);
@@ -247,22 +257,26 @@ export class Window {
     this.#surveys.ended((result?.lanes.length ?? 0) > 0, nowMs);
     if (result === undefined) return;
     this.#lanes.surveyed(statement.cursors, result.lanes);
-    this.visits.expire(result.overdueIds);
+    this.visits.surveyed(result);
     this.#mayLoad = true;
     if (result.hasMoreDue) this.#surveys.ask();
   }
 
-  /** Writes take every other turn, and fetches and loads share the turns between them. */
+  /**
+   * Writes, loads and fetches take turns. A load comes before a fetch, because a row whose key gets
+   * adds all the time would otherwise be a guest at every load, and never be granted.
+   */
   #runNext(nowMs: number): void {
     const { retention, deadLetter } = this.#components.options();
     const maxAgeMs = Math.min(retention.maxAgeMs, deadLetter.maxAgeMs);
+    this.#merges.review();
     if (this.#rows.review(maxAgeMs, nowMs)) this.#surveys.ask();
     const fetch = () => this.visits.plan(maxLoadBytes);
     const write = () => this.#planWrite(nowMs);
-    const load = () => this.#planLoad();
-    const orders = { write: [fetch, load, write], fetch: [load, write, fetch] };
+    const load = () => this.#planLoad(nowMs);
+    const orders = { write: [load, fetch, write], load: [fetch, write, load] };
     const last = this.#lastName;
-    const order = last === "write" || last === "fetch" ? orders[last] : [write, fetch, load];
+    const order = last === "write" || last === "load" ? orders[last] : [write, load, fetch];
     for (const plan of this.#isEnding ? [write] : order) {
       const statement = plan();
       if (statement !== undefined) return this.#run(statement, nowMs);
@@ -273,15 +287,16 @@ export class Window {
     if (!this.#needsWrite) return undefined;
     this.#hasHeldEffects = false;
     this.#startedWrites += 1;
-    return { name: "write", term: this.#term, ...this.#rows.takeChanges(nowMs) };
+    const merges = this.#merges.take();
+    return { name: "write", term: this.#term, merges, ...this.#rows.takeChanges(nowMs) };
   }
 
-  #planLoad(): Statement | undefined {
+  #planLoad(nowMs: number): Statement | undefined {
     if (!this.#mayLoad) return undefined;
     this.#mayLoad = false;
     const max = this.#maxBytes;
     if (this.queue.paging.waitingItems >= this.#shedAtItems || this.queue.bytes.open >= max) {
-      this.#shed();
+      this.#shed(nowMs);
     }
     const used = this.queue.bytes.open;
     // Leased items count too, because the next primary must load them all.
@@ -293,7 +308,7 @@ export class Window {
   }
 
   /** Drops the items of blocked keys, and then those beyond the share of their lane. */
-  #shed(): void {
+  #shed(nowMs: number): void {
     const { paging } = this.queue;
     const byLane = Map.groupBy(
       paging.readyItems(),
@@ -306,7 +321,7 @@ export class Window {
       const share = shares.get(priority) ?? this.#lanes.shareOf(priority, this.#maxBytes);
       shares.set(priority, share);
       for (const item of items.slice(paging.isBlocked(fairnessKey) ? 0 : share)) {
-        if (this.#rows.drop(item)) hasDropped = true;
+        if (this.#rows.drop(item, nowMs)) hasDropped = true;
       }
     }
     // What stays is bounded by the lanes. A scan must not follow each load, though.

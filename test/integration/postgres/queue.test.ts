@@ -135,6 +135,15 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     expect(JSON.stringify(outcome) + nodes.log).not.toContain("secret");
   });
 
+  test("a wrong row that replaces the request of an item makes that dead", async () => {
+    const [right] = await sql(
+      `select spillway.add('typed', request, unique_key => 'key', delay => '1 hour') as id
+        from unnest(array['{"width": 7}', '{"width": "wide"}']::jsonb[]) request`,
+    );
+    const { outcome } = await ask("typed", `GET /v1/items/${right.id}`);
+    expect(outcome.system.code).toBe("INVALID_PAYLOAD");
+  });
+
   test("an urgent item and a small tenant pass a backlog that exceeds the window", async () => {
     await add("fair", 15_000, "fairness_key => 'large'");
     await work("fair", 1);

@@ -22,7 +22,7 @@ async function takeRows(): Promise<Json[]> {
   const { rows } = await server.poolOf("shop").query(
     `with gone as (delete from spillway.items returning *)
     select spillway.ticket('mails', id, secret) as ticket, convert_from(request, 'UTF8')::json as request,
-      kind, max_attempts, priority, fairness_key, ordering_key, idempotency_key,
+      kind, max_attempts, priority, fairness_key, ordering_key, idempotency_key, unique_key, keeps_existing,
       round(date_part('epoch', ready_at - recorded_at) / 60) as delay_minutes,
       round(date_part('epoch', deadline_at - recorded_at) / 60) as deadline_minutes
     from gone order by id`,
@@ -35,6 +35,7 @@ const rowWithOptions = {
   ...{ priority: 7, fairness_key: "f", ordering_key: "o", idempotency_key: "i" },
   ...{ delay_minutes: 10, deadline_minutes: 60 },
 };
+const rowWithKind = { kind: "mail", max_attempts: 2, unique_key: "u", keeps_existing: true };
 
 const pythonProgram = `
 import asyncio, json, sys
@@ -51,7 +52,7 @@ with psycopg.connect(uri, row_factory=psycopg.rows.dict_row) as connection:
     times = dict(delay_seconds=600, deadline_seconds=3600)
     tickets.append(mails.add_in_transaction(connection, {"to": "é %s"}, **options, **times).id)
     typed = spillway.Demand("mails", spillway.ProtobufContract(Duration, Duration))
-    own = dict(kind="mail", max_attempts=2)
+    own = dict(kind="mail", max_attempts=2, unique_key="u", if_exists="keep")
     tickets.append(typed.add_in_transaction(connection, Duration(seconds=3), **own).id)
 
 async def add():
@@ -64,7 +65,7 @@ database = {"ENGINE": "django.db.backends.postgresql", "NAME": url.pop("dbname")
 url["time_zone"] = psycopg.connect(uri).info.parameter_status("TimeZone")  # set_config is planted
 settings.configure(USE_TZ=True, DATABASES={"default": database | {k.upper(): v for k, v in url.items()}})
 from django.db import connection, transaction
-for request, refused in ((1, {"idempotency_key": "i"}), (1, {"unique_key": "u"}), (chr(0), {})):
+for request, refused in ((1, {"idempotency_key": "i"}), (1, {"unique_key": "u", "ordering_key": "o"}), (chr(0), {})):
     try:
         with transaction.atomic():
             mails.add_in_transaction(connection, "rolled back by Django")
@@ -97,7 +98,7 @@ skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
     const keys = { fairnessKey: "f", orderingKey: "o", idempotencyKey: "i" };
     const options = { ...keys, priority: 7, delayMs: 600_000, deadlineMs: 3_600_000 };
     const { id } = await mails.addInTransaction(client, [{ to: "é\\u0000" }], options);
-    const own = { kind: "mail", maxAttempts: 2 };
+    const own = { kind: "mail", maxAttempts: 2, uniqueKey: "u", ifExists: "keep" } as const;
     const typed = new Demand({ name: "mails", request: DurationSchema, response: DurationSchema });
     await typed.addInTransaction(
       client,
@@ -107,7 +108,7 @@ skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
     await client.query("commit");
     expect(await takeRows()).toMatchObject([
       { ticket: id, request: [{ to: "é\\u0000" }], ...rowWithOptions },
-      { request: "3s", delay_minutes: 1, kind: "mail", max_attempts: 2 },
+      { request: "3s", delay_minutes: 1, ...rowWithKind },
     ]);
   });
 
@@ -136,7 +137,7 @@ skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
       expect(rows.map(({ request }) => request)).toEqual([{ to: "é %s" }, "3s", "async", "Django"]);
       expect(rows.map(({ ticket }) => ticket)).toEqual(tickets);
       expect(rows[0]).toMatchObject(rowWithOptions);
-      expect(rows[1]).toMatchObject({ kind: "mail", max_attempts: 2 });
+      expect(rows[1]).toMatchObject(rowWithKind);
       expect(codes).toEqual(["IDEMPOTENCY_CONFLICT", "INVALID_ARGUMENT", "INVALID_PAYLOAD"]);
     });
   });

@@ -465,10 +465,8 @@ describe("a Demand in PostgreSQL", () => {
     expect(await item.result()).toEqual(["a"]);
   });
 
-  test("refuses a unique key, and is the only kind that takes adds in a transaction", async () => {
+  test("is the only kind that takes adds in a transaction", async () => {
     await environment.reset({ demands });
-    const unique = demandOf("rows").add("a", { uniqueKey: "u" });
-    await expect(unique).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
     const elsewhere = demandOf("plain").addInTransaction(client, "a");
     await expect(elsewhere).rejects.toMatchObject({ code: "UNKNOWN_DEMAND" });
   });

@@ -32,6 +32,34 @@ export const tableBreaks: readonly SourceBreak[] = [
     from: "this.#firstOf(row.orderingKey) === row",
     to: "true",
   },
+  {
+    name: "a-merge-leaves-the-old-request",
+    checker: "newest-runs",
+    file: `${folder}merges.ts`,
+    from: "if (!keepsExisting) merge.requestId = id;",
+    to: "merge.requestId ??= keepsExisting ? undefined : id;",
+  },
+  {
+    name: "a-keep-finds-an-ended-item",
+    checker: "keep",
+    file: "sidecar/work/queue/paging.ts",
+    from: "return uniqueKeys.last(add)?.sequence;",
+    to: "return [...store.all()].find((it) => it.uniqueKey === add.uniqueKey)?.sequence;",
+  },
+  {
+    name: "a-grant-frees-the-unique-key",
+    checker: "one-lease",
+    file: "sidecar/work/items/unique-keys.ts",
+    from: "uniqueKey)?.[0];",
+    to: 'uniqueKey)?.find((it) => it.state !== "leased");',
+  },
+  {
+    name: "the-rows-of-a-key-leave-apart",
+    checker: "newest-last",
+    file: `${folder}loaded-rows.ts`,
+    from: "entry.key === undefined ? [entry] : this.#ofKey(entry)",
+    to: "[entry]",
+  },
 ];
 
 /** These show that the settings of `extreme-table` do not excuse every wait. */

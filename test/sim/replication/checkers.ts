@@ -139,7 +139,11 @@ export class Promises {
     this.counts.adds += 1;
     job.acknowledgedAtMs = Math.min(job.acknowledgedAtMs, nowMs);
     this.#expectTicket(job, reply.ticket);
-    this.#awaited.set(caller, (this.#awaited.get(caller) ?? new Set<string>()).add(reply.ticket));
+    this.awaitOutcome(caller, reply.ticket);
+  }
+
+  awaitOutcome(caller: Caller, ticket: string): void {
+    this.#awaited.set(caller, (this.#awaited.get(caller) ?? new Set<string>()).add(ticket));
   }
 
   outcomeArrived(caller: Caller, ticket: string, item: ItemInfo | undefined): void {

@@ -2,6 +2,7 @@
  * One run of the simulation of a queue in a table: a minute of transactions that commit out of
  * order, through rollouts and faults, and then quiet until every row has ended. The checkers are
  * those of a replicated queue. Every fifth seed has only rollouts, and no worker may lose a lease.
+ * Every second seed also has adds with unique keys (keyed-load.ts).
  */
 import type { Term } from "../../../sidecar/terms/queue-term.ts";
 import { rowIdOf } from "../../../sidecar/work/window/index.ts";
@@ -14,6 +15,7 @@ import { SimWorker } from "../replication/sim-worker.ts";
 import { type SimResult, violationOf } from "../result.ts";
 import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
+import { KeyedLoad } from "./keyed-load.ts";
 import { TableModel } from "./table-model.ts";
 import { databaseId, type TableDependencies, TablePod } from "./table-pod.ts";
 
@@ -50,6 +52,7 @@ export class TableRun {
   readonly dependencies: TableDependencies;
   readonly #pods: TablePod[] = [];
   readonly #workers: SimWorker[];
+  readonly #keyed = new KeyedLoad(this);
   #term: Term | undefined;
 
   /** @param jobs the parts of the simulation `jobs`, which adds its own items. */
@@ -81,7 +84,7 @@ export class TableRun {
       gatherMs: random.pick([0, 2, 20]),
       ...{ requestBytes: 200, isEncoded: seed % 32 === 1, watchesLate: true, isCrowded: false },
       ...{ slice: { records: undefined, ms: 0 }, standbys: "none", recordMs: 0 },
-      program: jobs?.program,
+      program: jobs?.program ?? this.#keyed,
       announce: (term) => this.#announce(term),
     };
     this.#workers = ["worker-1", "worker-2"].map((id) => new SimWorker(id, this.dependencies));
@@ -90,6 +93,7 @@ export class TableRun {
     for (let lane = 0; hasManyLanes && lane < 600; lane++) this.#add(`tenant-${lane}`);
     if (!jobs)
       this.#repeat(random.pick([500, 2_000]), () => this.#add(random.pick(["", "", "x", "y"])));
+    if (seed % 2 === 0 && !jobs && !extremes) this.#repeat(1_000, () => this.#keyed.add());
     this.#repeat(15_000, () => (isCalm ? this.#replace() : this.#hurt()));
   }
 
@@ -108,6 +112,7 @@ export class TableRun {
     promises.checkRate();
     const violation = missing();
     if (violation !== undefined) throw violation;
+    this.#keyed.check();
   }
 
   get alive(): TablePod[] {

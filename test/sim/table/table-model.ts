@@ -34,6 +34,8 @@ export interface NewRow {
   readonly deadlineMs?: number | undefined;
   readonly kind?: string | undefined;
   readonly batch?: string | undefined;
+  readonly uniqueKey?: string;
+  readonly keeps?: boolean;
 }
 
 interface StoredRow extends NewRow, RowName {
@@ -43,17 +45,27 @@ interface StoredRow extends NewRow, RowName {
   stateAtMs: number;
   recordedAtMs: number;
   readonly deadlineAtMs: number;
+  readonly addedAtMs: number;
+  releasedAtMs?: number;
+  isSuperseded?: boolean | undefined;
+  mergedInto?: number;
   sequence?: number;
   record?: Uint8Array;
 }
 
+/** It is small, so that the adds of a key often need several statements. */
+const maxReadAdds = 3;
+
 const secret = Buffer.alloc(8, 7);
 const endStates = ["done", "dead", "cancelled", "expired"] as const;
-const waitingStates = ["ready", "delayed", "blocked"];
+const waitingStates = ["unmerged", "ready", "delayed", "blocked"];
 
 const isOpen = ({ state }: StoredRow): boolean => state === "leased" || isWaiting({ state });
 const isWaiting = ({ state }: Pick<StoredRow, "state">): boolean => waitingStates.includes(state);
 const isDead = ({ state }: StoredRow): boolean => state === "dead";
+const isOfKey = (row: StoredRow): boolean =>
+  row.uniqueKey !== undefined && !row.isSuperseded && (isOpen(row) || isDead(row));
+const keyOf = ({ kind = "", uniqueKey }: StoredRow): string => `${kind} ${uniqueKey}`;
 const laneOf = ({ priority, key, fromUs }: Lane): Lane => ({ priority, key, fromUs });
 
 export class TableModel {
@@ -85,7 +97,9 @@ export class TableModel {
       ...{ ...given, ...name, position: name.id, state: delayMs > 0 ? "delayed" : "ready" },
       ...{ recordedAtMs: nowMs, stateAtMs: nowMs + delayMs, deadlineAtMs: nowMs + deadlineMs },
       fromUs: Math.round((nowMs + delayMs) * 1_000),
+      addedAtMs: nowMs,
     };
+    if (given.uniqueKey !== undefined) row.state = "unmerged";
     const commit = (): void => {
       this.#rows.set(row.id, row);
       this.#open.add(row);
@@ -95,6 +109,12 @@ export class TableModel {
 
   stateOf(id: number): Row["state"] | undefined {
     return this.#rows.get(id)?.state;
+  }
+
+  /** The end of a row's item, which is another row if it was merged. */
+  endOf(id: number): { endedByMs: number; isCancelled: boolean } {
+    const { state, stateAtMs = 0 } = this.#rows.get(this.#rows.get(id)?.mergedInto ?? id) ?? {};
+    return { endedByMs: stateAtMs, isCancelled: state === "cancelled" };
   }
 
   /** A page and a look are one statement each. The rows say whether a child is open. */
@@ -146,12 +166,7 @@ export class TableModel {
     },
     start: ({ spareRows }) => this.#start(spareRows),
     load: (statement) => this.#load(statement),
-    fetch: ({ ids, watchedIds, maxBytes }) => {
-      const sized = this.#sizer(maxBytes);
-      const found = (some: readonly number[]) => some.flatMap((id) => this.#rows.get(id) ?? []);
-      const watched = (row: StoredRow) => (isOpen(row) ? this.#read(row, false) : sized(row));
-      return { rows: [...found(ids).map(sized), ...found(watchedIds).map(watched)] };
-    },
+    fetch: (statement) => this.#fetch(statement),
     write: (statement) => this.#write(statement),
     survey: ({ cursors }) => this.#survey(cursors),
   };
@@ -194,7 +209,8 @@ export class TableModel {
       .filter(({ state }) => state === "done" || state === "dead")
       .sort((one, other) => one.stateAtMs - other.stateAtMs);
     const rows = [...open, ...ended.slice(-recentOutcomes)].map((it) => this.#read(it, true));
-    return { rows, states, spareRows: Array.from({ length: spares }, () => this.#nextName()) };
+    const read = this.#withKeyRows(rows, 0, Infinity);
+    return { ...read, states, spareRows: Array.from({ length: spares }, () => this.#nextName()) };
   }
 
   #load({ lanes, knownIds, maxBytes }: Statement<"load">): ResultOf<"load"> {
@@ -212,10 +228,55 @@ export class TableModel {
       row.state = "blocked";
       return this.#read(row, false);
     });
-    return { rows };
+    return this.#withKeyRows(rows, maxReadAdds, maxBytes);
   }
 
-  #write({ rows, states }: Statement<"write">): ResultOf<"write"> {
+  #fetch({ ids, watchedIds, addIds, maxBytes }: Statement<"fetch">): ResultOf<"fetch"> {
+    const sized = this.#sizer(maxBytes);
+    const unmergedIds = addIds.filter((id) => this.stateOf(id) === "unmerged");
+    const rows = [...ids, ...watchedIds, ...unmergedIds].flatMap((id, index) => {
+      const own = this.#rows.get(id);
+      const row = this.#rows.get(own?.mergedInto ?? id);
+      if (own === undefined || row === undefined) return [];
+      const read = index >= ids.length && isOpen(row) ? this.#read(row, false) : sized(row);
+      return own === row ? [read] : [this.#read(own, false), read];
+    });
+    return this.#withKeyRows(rows, maxReadAdds, maxBytes);
+  }
+
+  #withKeyRows(rows: readonly Row[], maxAdds: number, maxBytes: number): ResultOf<"load"> {
+    const keyRows: Row[] = [];
+    let bytes = 0;
+    for (const key of new Set(rows.flatMap(({ uniqueKey }) => uniqueKey ?? []))) {
+      const own = [...this.#rows.values()].filter((it) => isOfKey(it) && keyOf(it) === key);
+      own.sort((one, other) => one.position - other.position);
+      const items = own.filter(({ state }) => state !== "unmerged");
+      const adds = own.filter(({ state }) => state === "unmerged").slice(0, maxAdds);
+      const { id, state, releasedAtMs = 0 } = items.at(-1) ?? {};
+      for (const row of [...items, ...adds]) {
+        const hasRun = state === "leased" || releasedAtMs > row.addedAtMs;
+        keyRows.push(this.#read(row, true, hasRun ? id : undefined));
+        bytes += row.request.length;
+      }
+      if (bytes >= maxBytes) break;
+    }
+    return { rows, keyRows };
+  }
+
+  #merge({ itemId, addIds, requestId }: Statement<"write">["merges"][number]): void {
+    const item = this.#rows.get(itemId);
+    for (const add of addIds.flatMap((id) => this.#rows.get(id) ?? [])) {
+      if (add.state !== "unmerged") throw new Error(`the row ${add.id} is merged twice`);
+      Object.assign(add, { state: "merged", mergedInto: itemId });
+      this.#open.delete(add);
+      if (item === undefined || add.id !== requestId) continue;
+      const fromUs = Math.min(item.fromUs, Math.round(this.#world.nowMs * 1_000));
+      Object.assign(item, { request: add.request, deadlineAtMs: add.deadlineAtMs, fromUs });
+    }
+  }
+
+  #write({ rows, states, merges }: Statement<"write">): ResultOf<"write"> {
+    for (const merge of merges) this.#merge(merge);
     for (const state of states)
       this.#states.set(state.sequence, { ...state, atMs: this.#world.nowMs });
     const keys = rows.flatMap((change) => this.#change(change) ?? []);
@@ -229,7 +290,8 @@ export class TableModel {
   }
 
   /** @returns the ordering key that the row has left. */
-  #change({ id, sequence, record, isNew, goesBack, isRedriven }: RowChange): string | undefined {
+  #change(change: RowChange): string | undefined {
+    const { id, sequence, record, isNew, goesBack, isRedriven, isBlocked } = change;
     const { nowMs } = this.#world;
     if (isNew && record !== undefined) {
       const { request, priority, ticket } = record;
@@ -239,11 +301,16 @@ export class TableModel {
     if (row === undefined) throw new Error(`the row ${id} is gone`);
     this.#countEnd(row, -1);
     if (record === undefined) return this.#discard(row);
-    Object.assign(row, { state: record.state, sequence, recordedAtMs: nowMs });
-    row.stateAtMs = nowMs + (record.state === "delayed" ? record.readyInMs : 0);
+    if (row.state === "leased") row.releasedAtMs = nowMs;
+    if (isRedriven || row.state === "unmerged") row.position = ++this.#lastId;
+    row.isSuperseded = record.isSuperseded;
+    if (!(row.isSuperseded && isDead(row))) {
+      row.stateAtMs = nowMs + (record.state === "delayed" ? record.readyInMs : 0);
+    }
+    const state = isBlocked ? "blocked" : record.state;
+    Object.assign(row, { state, sequence, recordedAtMs: nowMs });
     row.record = itemCodec.encode(record);
     if (goesBack || isRedriven) row.fromUs = Math.round(row.stateAtMs * 1_000);
-    if (isRedriven) row.position = ++this.#lastId;
     if (isOpen(row)) this.#open.add(row);
     else this.#open.delete(row);
     this.#countEnd(row, 1);
@@ -279,7 +346,8 @@ export class TableModel {
       const page = [...later, ...keys.slice(0, keys.length - later.length)].slice(0, pageLanes);
       return page.flatMap((key) => byKey.get(key)?.slice(0, 1).map(laneOf) ?? []);
     });
-    return { lanes, overdueIds, hasMoreDue: false };
+    const addIds = [...this.#open].filter(({ state }) => state === "unmerged").map(({ id }) => id);
+    return { lanes, overdueIds, addIds, hasMoreDue: false };
   }
 
   #ready(): StoredRow[] {
@@ -296,24 +364,31 @@ export class TableModel {
   #sizer(maxBytes: number): (row: StoredRow) => Row {
     let bytes = 0;
     return (row) => {
+      if (isOfKey(row)) return this.#read(row, false);
       const fits = bytes === 0 || bytes + row.request.length <= maxBytes;
       bytes += row.request.length;
       return this.#read(row, fits);
     };
   }
 
-  #read(row: StoredRow, hasItem: boolean): Row {
+  #read(row: StoredRow, hasItem: boolean, runningId?: number): Row {
     const { id, state, priority, key, fromUs, recordedAtMs, deadlineAtMs, record } = row;
     const columns = {
       ...{ id, secret, state, priority, fairness_key: key, ready_us: fromUs, has_item: hasItem },
       age_ms: this.#world.nowMs - recordedAtMs,
       ready_in_ms: fromUs / 1_000 - recordedAtMs,
-      due_in_ms: state === "delayed" ? row.stateAtMs - recordedAtMs : null,
+      due_in_ms: state === "delayed" || state === "unmerged" ? row.stateAtMs - recordedAtMs : null,
       deadline_in_ms: deadlineAtMs === Infinity ? null : deadlineAtMs - recordedAtMs,
       ...{ run_at_ms: null, contract_tag: 0, idempotency_key: null, traceparent: null },
       ...{ kind: row.kind ?? null, batch: row.batch ?? null, max_attempts: null },
       sequence: row.sequence ?? null,
       ordering_key: row.orderingKey ?? null,
+      is_of_key: isOfKey(row),
+      unique_key: row.uniqueKey ?? null,
+      keeps_existing: row.keeps ?? null,
+      merged_into: row.mergedInto ?? null,
+      running_id: runningId ?? null,
+      added_ms_ago: recordedAtMs - row.addedAtMs,
       request: Buffer.from(row.request),
       record: record === undefined ? null : Buffer.from(record),
     };

@@ -89,7 +89,6 @@ function addItems(store: string): void {
     await demand.list({ state: "dead" }, { limit: 5 });
     await demand.redriveMany({ state: "dead" }, { limit: 1 });
   });
-  if (store === "postgres") return;
   every(4_000, `${store} unique key`, () => {
     const [task, uniqueKey] = [newTask(), fresh()];
     return times(2, () => add(demand, task, { uniqueKey, delayMs: 1_000 }));

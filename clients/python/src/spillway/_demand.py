@@ -388,7 +388,7 @@ class Demand(_Demand[Request, Result]):
         Args:
             connection: One of psycopg 3, or `django.db.connection`.
             request: As for `add`.
-            **options: Those of `add`, except for `unique_key` and `if_exists`.
+            **options: Those of `add`.
 
         Raises:
             SpillwayError: For example `UNKNOWN_DEMAND` or `IDEMPOTENCY_CONFLICT`. Roll back then.

@@ -15,19 +15,17 @@ from spillway.app.v1 import work_pb2 as pb
 # Every name is qualified, because another role may be able to write to the search_path.
 STATEMENT = """select spillway.add(
   %s::pg_catalog.text, %s::pg_catalog.text::pg_catalog.jsonb, %s::int,
-  coalesce(
-    pg_catalog.to_timestamp(%s::float operator(pg_catalog./) 1000),
-    pg_catalog.clock_timestamp() operator(pg_catalog.+)
-      (%s::float operator(pg_catalog.*) interval '1 ms')),
+  pg_catalog.to_timestamp(%s::float operator(pg_catalog./) 1000),
   pg_catalog.clock_timestamp() operator(pg_catalog.+)
     (%s::float operator(pg_catalog.*) interval '1 ms'),
   %s::pg_catalog.text, %s::pg_catalog.text, %s::pg_catalog.text, %s::pg_catalog.text,
-  kind => %s::pg_catalog.text, max_attempts => %s::int) as id"""
+  kind => %s::pg_catalog.text, max_attempts => %s::int,
+  unique_key => %s::pg_catalog.text, if_exists => %s::pg_catalog.text,
+  delay => %s::float operator(pg_catalog.*) interval '1 ms') as id"""
 
 _FIELDS = (
     "priority",
     "run_at_epoch_ms",
-    "delay_ms",
     "deadline_ms",
     "fairness_key",
     "ordering_key",
@@ -35,6 +33,9 @@ _FIELDS = (
     "traceparent",
     "kind",
     "max_attempts",
+    "unique_key",
+    "if_exists",
+    "delay_ms",
 )
 
 # What a missing schema or grant needs, by SQLSTATE.
@@ -58,17 +59,15 @@ def parameters_of(connection: Connection, demand: str, request: object, add: pb.
     if not callable(getattr(connection, "cursor", None)):
         kind = type(connection).__name__
         raise TypeError(f"connection is a {kind}. Pass the connection that has the transaction")
-    if add.HasField("unique_key"):
-        raise SpillwayError(
-            "INVALID_ARGUMENT",
-            "A Demand with durability Postgres has no unique keys. Leave it out, or use a Demand "
-            "with durability Replicated.",
-        )
+    if add.HasField("unique_key") and add.HasField("ordering_key"):
+        message = "An item cannot have both unique_key and ordering_key. Leave out ordering_key."
+        raise SpillwayError("INVALID_ARGUMENT", message)
     if add.HasField("delay_ms") and add.HasField("run_at_epoch_ms"):
         message = "An item cannot have both delay_seconds and run_at. Leave one out."
         raise SpillwayError("INVALID_ARGUMENT", message)
     given = {field.name: value for field, value in add.ListFields()}
     given["traceparent"] = add.traceparent or None
+    given["if_exists"] = "keep" if given.get("keep_existing") else None
     if isinstance(request, Message):
         text = MessageToJson(request, ensure_ascii=False)
     else:

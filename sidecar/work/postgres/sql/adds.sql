@@ -21,10 +21,17 @@ declare
   earlier spillway.items;
 begin
   item.id := nextval('spillway.ids');
-  item.position := case when item.ordering_key is not null then item.id end;
+  item.position := case when num_nonnulls(item.ordering_key, item.unique_key) > 0 then item.id end;
   item.secret := spillway.new_secret();
   item.state := case when item.ready_at > item.recorded_at then 'delayed' else 'ready' end;
   item.state_at := case when item.state = 'delayed' then item.ready_at end;
+  if item.unique_key is not null then
+    item.state := 'unmerged';
+    item.state_at := item.recorded_at;
+  end if;
+  if num_nonnulls(item.receipt, item.idempotency_key, item.unique_key) > 0 then
+    item.added_at := item.recorded_at;
+  end if;
   -- The row that was in the way may have been deleted since.
   for attempt in 1 .. 5 loop
     insert into spillway.items values (item.*) on conflict do nothing;
@@ -32,7 +39,8 @@ begin
     select * into earlier from spillway.items where demand = item.demand and receipt = item.receipt;
     if found then return earlier; end if;
     select * into earlier from spillway.items
-      where demand = item.demand and idempotency_key = item.idempotency_key;
+      where demand = item.demand and idempotency_key = item.idempotency_key
+        and coalesce(kind, '') = coalesce(item.kind, '');
     if found then
       -- JSON and a sidecar's bytes have different digests.
       return case when earlier.digest = item.digest
@@ -70,7 +78,10 @@ create function spillway.add(
   idempotency_key text default null,
   traceparent text default null,
   kind text default null,
-  max_attempts int default null
+  max_attempts int default null,
+  unique_key text default null,
+  if_exists text default null,
+  delay interval default null
 ) returns text language plpgsql as $$
 declare
   target spillway.demands;
@@ -78,7 +89,7 @@ declare
 begin
   select * into target from spillway.demands d where d.name = add.demand;
   item.recorded_at := clock_timestamp();
-  item.ready_at := greatest(item.recorded_at, run_at);
+  item.ready_at := greatest(item.recorded_at, run_at, item.recorded_at + delay);
   item.request := convert_to(request::text, 'UTF8');
   if target.id is null then
     perform spillway.refuse('UNKNOWN_DEMAND', format('No sidecar has registered the Demand %L in '
@@ -100,12 +111,27 @@ begin
   elsif run_at not between 'epoch' and item.recorded_at + interval '366 days' then
     perform spillway.refuse('INVALID_ARGUMENT',
       format('run_at is %s. It must be after 1970, and at most 366 days from now.', run_at));
+  elsif delay not between '0' and '366 days' then
+    perform spillway.refuse('INVALID_ARGUMENT',
+      format('delay is %s. It must be from 0 to 366 days.', delay));
+  elsif num_nonnulls(run_at, delay) = 2 then
+    perform spillway.refuse('INVALID_ARGUMENT',
+      'An item cannot have both run_at and delay. Leave one out.');
+  elsif if_exists not in ('replace', 'keep') then
+    perform spillway.refuse('INVALID_ARGUMENT',
+      format('if_exists is %s. It must be replace or keep.', to_json(left(if_exists, 80))));
+  elsif if_exists is not null and unique_key is null then
+    perform spillway.refuse('INVALID_ARGUMENT',
+      'if_exists needs a unique_key, by which the existing item is found.');
+  elsif num_nonnulls(unique_key, ordering_key) = 2 then
+    perform spillway.refuse('INVALID_ARGUMENT', 'An item cannot have both unique_key and '
+      'ordering_key. Leave out ordering_key: items of one unique key run one at a time too.');
   elsif deadline_at <= item.ready_at or deadline_at > item.ready_at + interval '168 hours' then
     perform spillway.refuse('INVALID_ARGUMENT', format('deadline_at is %s. It must be after %s, '
       'when the item can start, and by at most 7 days.', deadline_at, item.ready_at));
   end if;
   perform spillway.check_key(k.name, k.key) from (values
-    ('fairness_key', fairness_key), ('ordering_key', ordering_key),
+    ('fairness_key', fairness_key), ('ordering_key', ordering_key), ('unique_key', unique_key),
     ('idempotency_key', idempotency_key), ('traceparent', traceparent)) k (name, key)
   where k.key is not null;
   item.demand := target.id;
@@ -115,6 +141,8 @@ begin
   item.fairness_key := coalesce(fairness_key, '');
   item.ordering_key := ordering_key;
   item.idempotency_key := idempotency_key;
+  item.unique_key := unique_key;
+  item.keeps_existing := if_exists = 'keep';
   item.traceparent := traceparent;
   item.kind := kind;
   item.max_attempts := max_attempts;
@@ -145,7 +173,8 @@ begin
   for given in select * from jsonb_to_recordset(adds) as a (
     start int, length int, "contractTag" int, receipt text, digest text, priority int,
     "delayMs" float8, "runAtEpochMs" float8, "deadlineMs" float8, "fairnessKey" text,
-    "orderingKey" text, "idempotencyKey" text, traceparent text, kind text, "maxAttempts" int)
+    "orderingKey" text, "idempotencyKey" text, traceparent text, kind text, "maxAttempts" int,
+    "uniqueKey" text, "keepExisting" boolean)
   loop
     item := null;
     item.demand := d;
@@ -159,6 +188,8 @@ begin
     item.fairness_key := coalesce(given."fairnessKey", '');
     item.ordering_key := given."orderingKey";
     item.idempotency_key := given."idempotencyKey";
+    item.unique_key := given."uniqueKey";
+    item.keeps_existing := given."keepExisting";
     item.digest := given.digest;
     item.receipt := given.receipt;
     item.traceparent := given.traceparent;
@@ -178,6 +209,7 @@ begin
     end if;
     id := item.id;
     secret := item.secret;
+    if item.state = 'unmerged' and item.ready_at > item.recorded_at then item.state := 'delayed'; end if;
     state := coalesce(state, item.state::text, 'conflict');
     has_repeat := has_repeat or item.recorded_at < statement_timestamp();
     return next;

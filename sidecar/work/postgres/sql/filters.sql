@@ -17,14 +17,41 @@ declare
 begin
   if cardinality(ids) = 10000 and of_kind <> '' then
     ids := array(select id from spillway.items
-      where demand = d and kind = of_kind and state = any (states) limit 10000);
+      where demand = d and kind = of_kind and state = any (states)
+        and state between 'ready' and 'expired' limit 10000);
+  end if;
+  return case when cardinality(ids) < 10000 then ids end;
+end $$;
+
+-- The ids of the rows that have a key of the filter, or at least of those in these states. Null if
+-- the filter has no key, or if there are many.
+create function spillway.keyed_rows(d int, states spillway.state[], filter jsonb) returns bigint[]
+language plpgsql as $$
+declare
+  ids bigint[];
+begin
+  if filter ->> 'idempotencyKey' is not null then
+    ids := array(select id from spillway.items
+      where demand = d and idempotency_key = filter ->> 'idempotencyKey' limit 10000);
+  elsif filter ->> 'uniqueKey' is not null then
+    ids := array(select id from spillway.items
+      where demand = d and unique_key = filter ->> 'uniqueKey' and state = any (states) limit 10000);
+  elsif filter ->> 'orderingKey' is not null then
+    ids := array(
+      (select id from spillway.items where demand = d and ordering_key = filter ->> 'orderingKey'
+        and state < 'done' and 'done' > any (states))
+      union all
+      (select id from spillway.items where demand = d and ordering_key = filter ->> 'orderingKey'
+        and state >= 'done' and 'done' <= any (states) order by position)
+      limit 10000);
   end if;
   return case when cardinality(ids) < 10000 then ids end;
 end $$;
 
 -- Tests the rows after the id `low` and up to `high`, until `most` have matched. It reads only those
 -- in `named`, if that is given. Without `high`, it covers the rows that exist now. Returns `ids` and
--- `counts`, and `last` if more may follow.
+-- `counts`, and `last` if more may follow. If it returns `addIds` instead, these adds could change
+-- the result, and must be merged first.
 create function spillway.find(d int, filter jsonb, states spillway.state[], named bigint[],
   low bigint, high bigint, most int) returns jsonb language plpgsql as $$
 declare
@@ -34,10 +61,21 @@ declare
       and id + 0 > $4 and id + 0 <= $5 order by id + 0 %3$s limit 100000)';
   source text := 'select id as rank, * from spillway.items
     where ($3 is null or id = any ($3)) and id > $4 and id <= $5';
+  adds bigint[];
   result jsonb;
 begin
   high := coalesce(high, (select last_value from spillway.ids));
-  named := coalesce(named, spillway.rare_rows(d, states, filter ->> 'kind'));
+  if 'done' > any (states) and filter ->> 'batch' is null then
+    adds := spillway.unmerged_rows(d, filter ->> 'uniqueKey', high);
+    if cardinality(adds) > 0 then return jsonb_build_object('through', high, 'addIds', adds); end if;
+  end if;
+  if named is not null then
+    named := array(select coalesce(merged_into, id) from spillway.items where id = any (named)
+      and spillway.ticket((select name from spillway.demands where id = d), id, secret)
+        = any (array(select jsonb_array_elements_text(filter -> 'tickets'))));
+  end if;
+  named := coalesce(named, spillway.keyed_rows(d, states, filter),
+    spillway.rare_rows(d, states, filter ->> 'kind'));
   if named is null and filter ? 'batch' then
     source := format(of_batch, '<', '>', direction) || ' union all ' ||
       format(of_batch, '>=', '<=', direction);
@@ -49,15 +87,17 @@ begin
           and ($7 is null or coalesce(kind, '') = $7)
           and ($8 is null or batch = $8)
           and ($9 is null or fairness_key = $9)
-          and ($10 is null or $10 in (fairness_key, ordering_key, idempotency_key))
+          and ($10 is null or $10 in (fairness_key, ordering_key, idempotency_key, unique_key))
           and ($11 is null or code = $11 or (pattern is not null and left(code, -9) = $11))
-          and ($12 is null or coalesce(since_at, recorded_at) <= $12)
-          and ($13 is null or spillway.ticket($14, id, secret) = any ($13))
-          and (not $15 or is_retry) as is_match
+          and ($12 is null or coalesce(since_at, least(recorded_at, state_at)) <= $12)
+          and ($13 is null or idempotency_key = $13)
+          and ($14 is null or unique_key = $14)
+          and ($15 is null or ordering_key = $15)
+          and (not $16 or is_retry) as is_match
         from (%s) i order by rank %s limit 100000) tested) numbered
       where is_match or is_last limit $6)
     select jsonb_build_object('through', $5,
-      'ids', array(select id from found where is_match and not $16),
+      'ids', array(select id from found where is_match and not $17),
       'counts', (select coalesce(jsonb_object_agg(state, count), '{}')
         from (select state, count(*) from found where is_match group by state) g),
       'last', case when count(*) = $6 or bool_or(is_last) then %s(id) end)
@@ -66,7 +106,7 @@ begin
   into result using d, states, named, low, high, most, filter ->> 'kind', filter ->> 'batch',
     filter ->> 'fairnessKey', filter ->> 'key', filter ->> 'code',
     now() - spillway.ms(nullif((filter ->> 'olderThanMs')::float8, 0)),
-    nullif(array(select jsonb_array_elements_text(filter -> 'tickets')), '{}'),
-    (select name from spillway.demands where id = d), filter ? 'isRetry', filter ? 'isCount';
+    filter ->> 'idempotencyKey', filter ->> 'uniqueKey', filter ->> 'orderingKey',
+    filter ? 'isRetry', filter ? 'isCount';
   return result;
 end $$;

@@ -1,9 +1,10 @@
 -- Spillway's queues. Only the function spillway.add is public: the rest may change in any release.
 create schema spillway;
 
--- The open states come first. A `dropped` row has only its keys left.
-create type spillway.state as enum
-  ('ready', 'delayed', 'blocked', 'leased', 'done', 'dead', 'cancelled', 'expired', 'dropped');
+-- The open states come first. A `dropped` row has only its keys left. An add with a unique key is
+-- `unmerged` at first. Then it becomes an item, or is `merged` into one.
+create type spillway.state as enum ('unmerged', 'ready', 'delayed', 'blocked', 'leased',
+  'done', 'dead', 'cancelled', 'expired', 'merged', 'dropped');
 
 create sequence spillway.ids;
 
@@ -61,12 +62,15 @@ create index by_move on spillway.batches (demand, is_saved, moved_at);
 -- There is no foreign key, because each add would lock its Demand's row.
 create table spillway.items (
   id bigint primary key,
-  position bigint, -- within its ordering key
+  position bigint, -- within its ordering key or its unique key. Null once it is superseded
+  merged_into bigint, -- the item of a merged add, which is never merged itself
   sequence bigint, -- the primary's number for it, at the last change
   ready_at timestamptz not null,
   state_at timestamptz, -- delayed: when it is due. dropped: when it is deleted. Else its last change
   recorded_at timestamptz not null, -- the durations in `record` count from this time
   since_at timestamptz, -- when an open row that has changed last failed, or else was added
+  added_at timestamptz, -- only with a receipt, an idempotency key or a unique key
+  released_at timestamptz, -- with a unique key: when the end of its last lease was written
   deadline_at timestamptz,
   run_at timestamptz,
   demand int not null,
@@ -75,12 +79,14 @@ create table spillway.items (
   priority smallint not null check (priority between 0 and 9),
   max_attempts smallint,
   is_retry boolean, -- it was delayed by a failure or a hold, and not by its program
+  keeps_existing boolean,
   secret bytea not null,
   kind text collate "C",
   batch text collate "C",
   fairness_key text collate "C" not null,
   ordering_key text collate "C",
   idempotency_key text collate "C",
+  unique_key text collate "C",
   digest text,
   receipt text collate "C", -- the producer and the number of a sidecar's add
   traceparent text,
@@ -100,14 +106,19 @@ create index by_lane on spillway.items (demand, priority, fairness_key, ready_at
 create index by_state on spillway.items (demand, state, state_at) where state <> 'ready';
 create index by_order on spillway.items (demand, ordering_key, position)
   where ordering_key is not null and state < 'done';
+create index by_ended_order on spillway.items (demand, ordering_key, position)
+  where ordering_key is not null and state >= 'done';
+create index by_unique_key on spillway.items (demand, unique_key, state, position)
+  where unique_key is not null;
 create index by_deadline on spillway.items (demand, deadline_at)
   where deadline_at is not null and state < 'leased';
-create index by_kind on spillway.items (demand, kind, state) where kind is not null;
+create index by_kind on spillway.items (demand, kind, state)
+  where kind is not null and state between 'ready' and 'expired';
 -- With a plain `id`, the planner could take the order from the primary key, and scan all rows.
 create index by_open_batch on spillway.items (demand, batch, (id + 0))
   where batch is not null and state < 'done';
 create index by_ended_batch on spillway.items (demand, batch, (id + 0))
   where batch is not null and state >= 'done';
-create unique index by_key on spillway.items (demand, idempotency_key)
+create unique index by_key on spillway.items (demand, idempotency_key, coalesce(kind, ''))
   where idempotency_key is not null;
 create unique index by_receipt on spillway.items (demand, receipt) where receipt is not null;

@@ -1,7 +1,7 @@
 
 -- Deletes up to 5,000 rows of each end state that are past their retention, and as many batches,
 -- and returns the most of one sort. A row stays without its outcome while its key or its receipt may
--- be asked for.
+-- be asked for. A merged add stays while its item does. It is tested again when its age has doubled.
 create function spillway.sweep(d int, outcomes_ms float8, dead_ms float8, keys_ms float8,
   saved_ms float8, unsaved_ms float8) returns int language plpgsql as $$
 declare
@@ -14,19 +14,31 @@ declare
 begin
   for ended in select state::spillway.state, t - spillway.ms(age_ms) as before from (values
     ('done', outcomes_ms), ('cancelled', outcomes_ms), ('expired', outcomes_ms), ('dead', dead_ms),
-    ('dropped', 0)) s (state, age_ms)
+    ('merged', outcomes_ms), ('dropped', 0)) s (state, age_ms)
   loop
     old := array(select id from spillway.items
       where demand = d and state <> 'ready' and state = ended.state and state_at <= ended.before
       order by state_at limit 5000 for update skip locked);
     most := greatest(most, cardinality(old));
     continue when cardinality(old) = 0;
-    delete from spillway.items i using unnest(old) o (id)
-      where i.id = o.id and (ended.state = 'dropped' or spillway.keys_until(i, keys_ms) <= t);
-    update spillway.items i set state = 'dropped', state_at = spillway.keys_until(i, keys_ms),
+    if ended.state = 'merged' then
+      with postponed as (
+        update spillway.items i set state_at = t + least(t - added_at, '1 day'),
+          idempotency_key = case when spillway.key_until(i, keys_ms) > t then idempotency_key end
+        where id = any (old)
+          and (select state from spillway.items where id = i.merged_into) <> 'dropped'
+        returning id)
+      select array(select unnest(old) except select id from postponed) into old;
+    end if;
+    delete from spillway.items i where id = any (old)
+      and greatest(spillway.key_until(i, keys_ms), spillway.receipt_until(i), t) = t;
+    update spillway.items i set state = 'dropped',
+      state_at = case when spillway.key_until(i, keys_ms) > t
+        then spillway.key_until(i, keys_ms) else spillway.receipt_until(i) end,
+      idempotency_key = case when spillway.key_until(i, keys_ms) > t then idempotency_key end,
       request = null, record = null, code = null, pattern = null, traceparent = null,
-      kind = null, batch = null
-      from unnest(old) o (id) where i.id = o.id;
+      batch = null, ordering_key = null, unique_key = null
+    where id = any (old);
   end loop;
   for idle in select is_saved, t - spillway.ms(age_ms) as before
     from (values (true, saved_ms), (false, unsaved_ms)) s (is_saved, age_ms)
@@ -42,11 +54,12 @@ begin
   return most;
 end $$;
 
-create function spillway.keys_until(i spillway.items, keys_ms float8) returns timestamptz
+create function spillway.key_until(i spillway.items, keys_ms float8) returns timestamptz
 language sql stable
-return i.ready_at + spillway.ms(greatest(0,
-  case when i.idempotency_key is not null then keys_ms end,
-  case when i.receipt is not null then 600000 end));
+return case when i.idempotency_key is not null then i.added_at + spillway.ms(keys_ms) end;
+
+create function spillway.receipt_until(i spillway.items) returns timestamptz language sql stable
+return case when i.receipt is not null then i.added_at + interval '10 minutes' end;
 
 -- `free` counts the ready rows whose fairness key is not among `blocked_keys`.
 create function spillway.count_waiting(d int, blocked_keys text[]) returns jsonb language sql
@@ -67,7 +80,7 @@ begin atomic
     'expired', (select count(*) from spillway.items where demand = d and state = 'expired'),
     'failures', (select coalesce(jsonb_agg(g), '[]') from (
       select state, code, pattern, count(*),
-        spillway.in_ms(clock_timestamp() - max(recorded_at)) as "ageMs"
+        spillway.in_ms(clock_timestamp() - max(least(recorded_at, state_at))) as "ageMs"
       from spillway.items where demand = d and state in ('delayed', 'dead') and code is not null
         and (state = 'dead' or is_retry)
       group by state, code, pattern order by count(*) desc limit 2000) g));
@@ -82,7 +95,8 @@ begin
     'kinds', (select coalesce(jsonb_agg(g), '[]') from (
       select case when rank <= most then kind end as name, state, sum(count) as count from (
         select kind, state, count(*), dense_rank() over (order by kind <> all (known), kind) as rank
-        from spillway.items where demand = d and kind is not null group by kind, state) ranked
+        from spillway.items where demand = d and kind is not null
+          and state between 'ready' and 'expired' group by kind, state) ranked
       group by 1, 2 order by min(rank)) g),
     'stalledBatches', (select coalesce(jsonb_agg(g), '[]') from (
       select id, spillway.open_rows(d, id, b) as open,

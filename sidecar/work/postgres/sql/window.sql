@@ -6,11 +6,16 @@
 create view spillway.loaded as select
   id, demand, secret, state, priority, fairness_key, ordering_key, position, ready_at, state_at,
   true as has_item,
+  -- The item of such a row is read by `key_rows`, together with the others of its unique key.
+  unique_key is not null and position is not null and (state < 'done' or state = 'dead') as is_of_key,
+  unique_key, keeps_existing, merged_into, added_at, released_at, null::bigint as running_id,
+  spillway.in_ms(recorded_at - added_at) as added_ms_ago,
   coalesce(octet_length(request), 0) + coalesce(octet_length(record), 0) as size,
   spillway.to_us(ready_at) as ready_us,
   spillway.in_ms(statement_timestamp() - recorded_at) as age_ms,
   spillway.in_ms(ready_at - recorded_at) as ready_in_ms,
-  case when state = 'delayed' then spillway.in_ms(state_at - recorded_at) end as due_in_ms,
+  spillway.in_ms(
+    case state when 'delayed' then state_at when 'unmerged' then ready_at end - recorded_at) as due_in_ms,
   spillway.in_ms(deadline_at - recorded_at) as deadline_in_ms,
   date_part('epoch', run_at) * 1000 as run_at_ms,
   sequence, contract_tag, idempotency_key, traceparent, kind, batch, max_attempts, request, record
@@ -80,6 +85,9 @@ begin
         return next spillway.without_item(r);
         continue;
       end if;
+    elsif r.is_of_key then
+      return next spillway.without_item(r);
+      continue;
     end if;
     if bytes = 0 or bytes + r.size <= max_bytes then
       return next r;
@@ -117,19 +125,30 @@ begin
     from unnest(behind) b (id) where i.id = b.id and i.state::text = 'ready';
 end $$;
 
-create function spillway.fetch(d int, ids bigint[], watched bigint[], max_bytes int)
+create function spillway.fetch(d int, ids bigint[], watched bigint[], adds bigint[], max_bytes int)
 returns setof spillway.loaded language plpgsql as $$
 declare
   r spillway.loaded;
   bytes bigint := 0;
   at int := 0;
   wanted bigint;
+  pointer spillway.loaded;
+  followed bigint[] := '{}';
 begin
-  foreach wanted in array ids || watched loop
+  foreach wanted in array ids || watched || adds loop
     at := at + 1;
     select * into r from spillway.loaded where id = wanted;
     continue when not found or r.demand <> d or r.state = 'dropped';
-    if at > cardinality(ids) and r.state < 'done' then
+    continue when at > cardinality(ids) + cardinality(watched) and r.state <> 'unmerged';
+    if r.state = 'merged' then
+      pointer := r;
+      select * into r from spillway.loaded where id = pointer.merged_into;
+      continue when not found or r.state = 'dropped';
+      return next spillway.without_item(pointer);
+      continue when r.id = any (followed);
+      followed := followed || r.id;
+    end if;
+    if r.is_of_key or (at > cardinality(ids) and r.state < 'done') then
       return next spillway.without_item(r);
       continue;
     end if;
@@ -143,7 +162,7 @@ begin
 end $$;
 
 -- The arrays have one element for each changed row, whose record is a part of `records`. `rare` has
--- the lists `added` and `deleted` of rows, and `states`.
+-- the lists `added` and `deleted` of rows, `merges` and `states`.
 create function spillway.write(d int, held bigint, ids bigint[], states spillway.state[],
   sequences bigint[], starts int[], lengths int[], records bytea, due_ms float8[],
   deadline_ms float8[], moves text[], codes text[], patterns text[], failed_ms float8[],
@@ -164,16 +183,20 @@ begin
   with updated as (
     update spillway.items i set
       state = c.state, sequence = c.sequence, code = c.code, pattern = c.pattern,
-      recorded_at = t, state_at = t + spillway.ms(coalesce(c.due_ms, 0)),
-      is_retry = c.is_retry,
+      recorded_at = t, is_retry = c.is_retry,
+      state_at = case when c.move = 'superseded' and i.state = 'dead' then i.state_at
+        else t + spillway.ms(coalesce(c.due_ms, 0)) end,
+      released_at = case when i.unique_key is not null and i.state = 'leased'
+        then t else i.released_at end,
       since_at = case when c.state < 'done'
         then coalesce(t - spillway.ms(c.failed_ms), i.since_at, i.recorded_at) end,
       record = substr(records, c.start, c.length),
       request = case when c.state <= 'leased' or c.state = 'dead' then i.request end,
       ready_at = case when c.move is null then i.ready_at
         else t + spillway.ms(coalesce(c.due_ms, 0)) end,
-      position = case when c.move = 'redriven' and i.position is not null
-        then nextval('spillway.ids') else i.position end,
+      position = case when i.position is null or c.move = 'superseded' then null
+        when c.move = 'redriven' or i.state = 'unmerged' then nextval('spillway.ids')
+        else i.position end,
       deadline_at = case when c.move = 'redriven'
         then t + spillway.ms(c.deadline_ms) else i.deadline_at end
     from unnest(ids, states, sequences, starts, lengths, due_ms, deadline_ms, moves, codes, patterns,
@@ -182,17 +205,19 @@ begin
         failed_ms, is_retry)
     where i.id = c.id and i.state::text <> 'dropped'
     returning i.ordering_key, i.state >= 'done' or c.move = 'redriven' as has_left,
-      i.batch, i.state,
+      i.batch, i.state, c.move,
       -- A subquery sees the row as it was before this statement.
       case when i.batch is not null and (i.state >= 'done' or c.move = 'redriven')
         then (select o.state from spillway.items o where o.id = i.id) end as old_state
   )
-  select count(*), array_agg(ordering_key) filter (where ordering_key is not null and has_left),
+  select count(*) filter (where move is distinct from 'superseded'),
+    array_agg(ordering_key) filter (where ordering_key is not null and has_left),
     array_agg(batch) filter (where old_state is not null),
     array_agg(old_state) filter (where old_state is not null),
     array_agg(state) filter (where old_state is not null)
     into changed, keys, batches, olds, news from updated;
-  if changed < cardinality(ids) then
+  -- The sweep may delete a dead row while the window has it for the sake of its unique key.
+  if changed < cardinality(ids) - cardinality(array_positions(moves, 'superseded')) then
     raise 'a row of the queue was deleted while its item was in use' using errcode = 'SW001';
   end if;
   if batches is not null then perform spillway.count_ends(d, batches, olds, news); end if;
@@ -224,6 +249,7 @@ begin
     decode(a.request, 'base64')
   from jsonb_to_recordset(rare -> 'added') as a (id bigint, secret text, priority int,
     "runAtEpochMs" float8, "deadlineMs" float8, kind text, request text);
+  perform spillway.write_merges(rare -> 'merges');
   -- A discarded item counts as dead, also if it is discarded before its death was written.
   with discarded as (
     delete from spillway.items i using jsonb_array_elements_text(rare -> 'deleted') gone (id)
@@ -252,6 +278,7 @@ declare
   after text;
   first text;
   lanes jsonb[] := '{}';
+  adds bigint[] := spillway.unmerged_rows(d, null, (select last_value from spillway.ids));
 begin
   update spillway.items i set state = 'ready' from unnest(array(
     select id from spillway.items where demand = d and state = 'delayed' and state_at <= t
@@ -281,7 +308,8 @@ begin
         'priority', level.priority, 'key', after, 'fromUs', spillway.to_us(lane.ready_at));
     end loop;
   end loop;
-  return jsonb_build_object('lanes', lanes, 'hasMoreDue', woken = 2000, 'overdueIds', array(
-    select id from spillway.items where demand = d and deadline_at <= t and state < 'leased'
-    order by deadline_at limit 500));
+  return jsonb_build_object('lanes', lanes, 'addIds', adds,
+    'hasMoreDue', woken = 2000 or cardinality(adds) = 500, 'overdueIds', array(
+      select id from spillway.items where demand = d and deadline_at <= t and state < 'leased'
+      order by deadline_at limit 500));
 end $$;

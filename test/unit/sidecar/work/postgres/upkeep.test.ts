@@ -14,6 +14,7 @@ test("rows stand still while every count finds free ones and the window grants n
     options: queueOptions,
     blockedKeys: () => [],
     kinds: () => [],
+    merge: () => Promise.resolve(),
     grantCount: () => now.grantCount,
   });
   const secondsAfter = async (change: Partial<typeof now>, ms: number) => {

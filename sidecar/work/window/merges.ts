@@ -1,0 +1,124 @@
+/**
+ * Unique keys in a table. ../items/unique-keys.ts has their rules, and the engine applies them.
+ *
+ * **Problem.** An add that updated the item of its key would lock that row until the application's
+ * transaction ends, and the primary could not write it. So each add inserts a row of its own, which
+ * is *unmerged*. No lane has it, whatever its delay. Each survey names the oldest of these rows,
+ * without a cursor, so a late commit is found like any other.
+ *
+ * **Merging.** The engine decides, because it knows of starts and ends that the table does not have
+ * yet. It takes the adds of a key in the order of their ids, so one that was committed before
+ * another began comes first. An add becomes an item, or it is *merged* into the last item of its
+ * key. Its row then points to that item. An item is never merged, so pointers form no chains.
+ *
+ * An add is merged some time after it was made. It does not replace an item that has had a lease in
+ * that time. Otherwise a job that adds its next run and then fails would lose its retries.
+ *
+ * **Invariants.**
+ * - If the engine has an open item of a key, it has all of them, and the dead one that a grant
+ *   would supersede. They are read together, and leave together (loaded-rows.ts). So two items of a
+ *   key never hold leases at once.
+ * - The second item of a key is a guest. While it is ready, its row is `blocked`, so that no lane
+ *   loads it again. The write that ends the first item frees it.
+ * - One write has a merge and its effect on the item. If that is lost, the add is still unmerged,
+ *   and the next primary decides again.
+ * - Whatever reads the items of a key also merges its adds. So a call sees the adds before it.
+ */
+import type { DemandQueue } from "../queue/demand-queue.ts";
+import type { LoadCause, LoadedRows } from "./loaded-rows.ts";
+import type { Merge, ReadRows, Row, RowName } from "./table.ts";
+
+export class Merges {
+  readonly #queue: DemandQueue;
+  readonly #rows: LoadedRows;
+  /** The merged adds whose tickets the queue knows, by id. */
+  readonly #pointers = new Map<number, { readonly ticket: string; readonly itemId: number }>();
+  /** The merges for the next write, by the id of their item. */
+  readonly #unwritten = new Map<number, Merge>();
+
+  constructor(queue: DemandQueue, rows: LoadedRows) {
+    this.#queue = queue;
+    this.#rows = rows;
+  }
+
+  get hasUnwritten(): boolean {
+    return this.#unwritten.size > 0;
+  }
+
+  /** The id of a merged add's item. Any other id is returned as it is. */
+  itemIdOf(id: number): number {
+    return this.#pointers.get(id)?.itemId ?? id;
+  }
+
+  /**
+   * Gives the queue what a statement has read.
+   * @returns its `rows`, with the items that have come in `keyRows`.
+   */
+  load(read: ReadRows, why: LoadCause, nowMs: number): readonly Row[] {
+    const byId = new Map(read.keyRows.map((it) => [it.id, it]));
+    const rows = read.rows.map((it) => byId.get(it.id) ?? it);
+    const wanted = new Set(rows.filter(({ uniqueKey }) => uniqueKey !== undefined));
+    const byKey = Map.groupBy(read.keyRows, ({ uniqueKey }) => uniqueKey);
+    // The rows of a key take the place of the first that was asked for, to keep a lane's order.
+    for (const row of rows) {
+      if (row.uniqueKey === undefined) {
+        this.#rows.load(row, why, nowMs);
+        continue;
+      }
+      for (const it of byKey.get(row.uniqueKey) ?? []) {
+        if (it.state === "unmerged") this.#merge(it, nowMs);
+        else this.#rows.load(it, wanted.has(it) ? why : "guest", nowMs);
+      }
+      byKey.delete(row.uniqueKey);
+    }
+    for (const row of rows) if (row.mergedInto !== undefined) this.#point(row, row.mergedInto);
+    // If the term ends in this tick, its last write must not have a merge without its effect.
+    if (byId.size > 0) this.#rows.changed(this.#queue.takeChanges());
+    return rows;
+  }
+
+  /** The merges for the next write. */
+  take(): Merge[] {
+    const merges = [...this.#unwritten.values()];
+    this.#unwritten.clear();
+    return merges;
+  }
+
+  written(merges: readonly Merge[]): void {
+    for (const { itemId } of merges) this.#rows.countVisitor(itemId, -1);
+  }
+
+  /** Forgets the pointers that nobody needs. Call it before their items can leave. */
+  review(): void {
+    for (const [id, { ticket, itemId }] of this.#pointers) {
+      if (this.#rows.hasVisitors(itemId)) continue;
+      this.#pointers.delete(id);
+      this.#queue.paging.setAlias(ticket, undefined);
+    }
+  }
+
+  #merge(add: Row, nowMs: number): void {
+    const { id, item, keepsExisting = false, runningId = 0 } = add;
+    const rows = this.#rows;
+    // A load and a fetch may both read an add before its write.
+    if (item === undefined || rows.sequenceOf(this.itemIdOf(id)) !== undefined) return;
+    // An item that is past its deadline must take no add with it.
+    this.#queue.begin(nowMs);
+    const recordedAtMs = nowMs - Math.max(0, item.ageMs);
+    const runningSequence = rows.sequenceOf(runningId);
+    const given = { ...item, recordedAtMs, keepsExisting, runningSequence };
+    const itemId = rows.idOf(this.#queue.paging.merge(given, nowMs) ?? 0);
+    if (itemId === undefined) return rows.load(add, "guest", nowMs);
+    const merge = this.#unwritten.get(itemId) ?? { itemId, addIds: [], requestId: undefined };
+    if (merge.addIds.length === 0) rows.countVisitor(itemId, 1);
+    merge.addIds.push(id);
+    if (!keepsExisting) merge.requestId = id;
+    this.#unwritten.set(itemId, merge);
+    this.#point(add, itemId);
+  }
+
+  #point({ id, ticket }: RowName, itemId: number): void {
+    this.#pointers.set(id, { ticket, itemId });
+    this.#queue.paging.setAlias(ticket, this.#rows.sequenceOf(itemId));
+  }
+}

@@ -1,0 +1,153 @@
+/** Unique keys beside open transactions, and in large numbers. test/scenarios has their rules. */
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { Capability, Demand, type WorkContext } from "../../../clients/typescript/index.ts";
+import { Program } from "../../../clients/typescript/program.ts";
+import { eventually } from "../../support/eventually.ts";
+import type { Json } from "../../support/manifests.ts";
+import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
+import { skipUnless } from "../../support/skip-unless.ts";
+
+const demands = { open: {}, kept: {}, sleeper: {}, burst: {}, large: {}, indexed: {} };
+type Name = keyof typeof demands;
+
+const key = { uniqueKey: "key" };
+const hourMs = 3_600_000;
+
+let server: PostgresServer;
+let nodes: PostgresNodes;
+
+async function sql(text: string, ...values: unknown[]): Promise<Json[]> {
+  return (await server.poolOf("shop").query(text, values)).rows;
+}
+
+async function begin() {
+  const client = await server.poolOf("shop").connect();
+  onTestFinished(() => client.release(true));
+  await client.query("begin");
+  return client;
+}
+
+function clientAt<T extends { close(): Promise<void> }>(node: string, make: () => T): T {
+  const program = new Program();
+  program.config.useSidecar(nodes.socketOf(node));
+  const client = program.run(make);
+  onTestFinished(() => client.close());
+  return client;
+}
+
+/** The producer is not at the primary. An item's result is its request. */
+async function open(name: Name) {
+  const started: unknown[] = [];
+  const work = async (request: Json, context: WorkContext) => {
+    started.push(request);
+    if (request === "sleeper") await context.sleep("night", hourMs);
+    return request;
+  };
+  clientAt("worker", () => new Capability(name, work));
+  const node = (await nodes.primaryOf(name)) === "a" ? "b" : "a";
+  return { started, node, demand: clientAt(node, () => new Demand(name)) };
+}
+
+skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
+  beforeAll(async () => {
+    server = await PostgresServer.start();
+    const uri = server.uriOf(await server.createDatabase("shop"));
+    // These are the statistics of a table that retention has emptied.
+    await sql("alter table spillway.items set (autovacuum_enabled = off)");
+    await sql("vacuum analyze spillway.items");
+    const plan = { nodes: { a: uri, b: uri, worker: undefined }, demands, concurrency: 4 };
+    nodes = await PostgresNodes.start(plan);
+  });
+
+  afterAll(async () => {
+    await nodes.remove();
+    await server.remove();
+  });
+
+  test("an open transaction holds up neither an add nor the job, and its rollback replaces nothing", async () => {
+    const [{ demand, started }, client] = [await open("open"), await begin()];
+    const first = await demand.add("first", { ...key, delayMs: hourMs });
+    await demand.addInTransaction(client, "uncommitted", key);
+    await demand.add("second", key);
+    expect(await first.result()).toBe("second");
+    const third = await demand.add("third", { ...key, delayMs: hourMs });
+    await demand.addInTransaction(client, "uncommitted", key);
+    await client.query("rollback");
+    expect(await demand.lookup(third.id)).toMatchObject({ state: "delayed" });
+    expect(started).toEqual(["second"]);
+  });
+
+  test("a keep that commits after the job of its key has ended runs by itself", async () => {
+    const [{ demand }, client] = [await open("kept"), await begin()];
+    await demand.pause();
+    const first = await demand.add("first", key);
+    const late = await demand.addInTransaction(client, "late", { ...key, ifExists: "keep" });
+    await demand.resume();
+    expect(await first.result()).toBe("first");
+    await client.query("commit");
+    expect(await late.result()).toBe("late");
+  });
+
+  test("an earlier add that commits while the job of its key sleeps waits for that job", async () => {
+    const [{ demand, started, node }, client] = [await open("sleeper"), await begin()];
+    const late = await demand.addInTransaction(client, "late", key);
+    const sleeper = await demand.add("sleeper", key);
+    await eventually(async () => (await demand.lookup(sleeper.id))?.state === "delayed");
+    await client.query("commit");
+    const explained = await nodes.call(node, `GET /v1/items/${late.id}/explain`);
+    expect(JSON.stringify(explained)).toContain("UNIQUE_KEY_BLOCKED");
+    await demand.addAndWait("other");
+    expect(started).toEqual(["sleeper", "other"]);
+    // A row that stayed ready would be loaded again and again.
+    expect(await sql("select from spillway.items where state = 'blocked'")).toHaveLength(1);
+    await sleeper.cancel();
+    expect(await late.result()).toBe("late");
+  });
+
+  test("10,000 adds of one key beside an old snapshot are one job, to which each id leads", async () => {
+    const [{ demand, started }, old] = [await open("burst"), await begin()];
+    await old.query("set transaction isolation level repeatable read; select 1");
+    const added = await sql(
+      `select spillway.add('burst', to_jsonb(n), unique_key => 'key', delay => '1 hour') as id
+        from generate_series(1, 10000) n`,
+    );
+    const results = [0, 5_000, 9_999].map((at) => demand.result(added[at].id));
+    expect(await demand.counts()).toMatchObject({ ready: 0, delayed: 1, cancelled: 0 });
+    await nodes.call("a", `POST /v1/items/${added[7].id}/redrive`);
+    expect(await Promise.all(results)).toEqual([10_000, 10_000, 10_000]);
+    expect(started).toEqual([10_000]);
+  });
+
+  test("keys whose requests do not fit into one statement are merged in several", async () => {
+    const { demand } = await open("large");
+    const added = await sql(
+      `select spillway.add('large', to_jsonb(repeat('x', 900000)), unique_key => (n % 20)::text,
+        delay => '1 hour') as id from generate_series(1, 40) n`,
+    );
+    await demand.cancelMany({ ids: added.slice(20).map(({ id }) => id) });
+    expect(await demand.counts()).toMatchObject({ delayed: 0, cancelled: 20 });
+  });
+
+  test("a filter with a key, and the lookup of a unique key, read only the rows of that key", async () => {
+    const [{ demand }, client] = [await open("indexed"), await begin()];
+    await sql(
+      `select spillway.add('indexed', '1', idempotency_key => n::text, ordering_key => n::text,
+          delay => '1 hour'), spillway.add('indexed', '1', unique_key => n::text, delay => '1 hour')
+        from generate_series(1, 1000) n`,
+    );
+    await eventually(async () => (await demand.counts()).delayed === 2_000);
+    const [{ id }] = await sql("select id from spillway.demands where name = 'indexed'");
+    const count = `select seq_tup_read + idx_tup_fetch as rows from pg_stat_xact_user_tables
+      where relname = 'items'`;
+    const readRows = async () => Number((await client.query(count)).rows[0].rows);
+    for (const name of ["idempotencyKey", "orderingKey", "uniqueKey"]) {
+      const before = await readRows();
+      const find = "select spillway.find($1, $2, '{delayed,done}', null, 0, null, 10)";
+      const { ids } = (await client.query(find, [id, { [name]: "500" }])).rows[0].find;
+      await client.query("select from spillway.key_rows($1, $2, 10, 1000)", [id, ids]);
+      expect(ids).toHaveLength(1);
+      expect((await readRows()) - before, name).toBeLessThan(20);
+    }
+  });
+});

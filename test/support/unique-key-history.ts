@@ -1,0 +1,65 @@
+/** The promises of unique keys in a table. The simulation and the torture check them alike. */
+
+export interface KeyedAdd {
+  /** Its kind and its unique key. */
+  readonly key: string;
+  readonly keeps: boolean;
+  readonly beganAtMs: number;
+  /** It was committed between these times. The second is Infinity if that is not known. */
+  commitFromMs: number;
+  commitByMs: number;
+  ticket?: string | undefined;
+}
+
+export interface KeyedRun {
+  /** The add whose request it has. */
+  readonly add: KeyedAdd;
+  readonly ticket: string;
+  readonly fromMs: number;
+  /** Undefined unless the queue has accepted its settlement, which proves the lease. */
+  validUntilMs?: number | undefined;
+}
+
+export interface KeyedHistory {
+  readonly adds: readonly KeyedAdd[];
+  /** They are in the order of their starts. */
+  readonly runs: readonly KeyedRun[];
+  /** The item that the ticket of an add leads to, and by when it had ended for the last time. */
+  itemOf(ticket: string): { readonly endedByMs: number; readonly isCancelled: boolean };
+}
+
+/** @returns the name of the checker and a sentence for each promise that was broken. */
+export function brokenKeyPromises(history: KeyedHistory): [checker: string, what: string][] {
+  const broken: [string, string][] = [];
+  const runsByKey = Map.groupBy(history.runs, ({ add }) => add.key);
+  for (const add of history.adds) {
+    if (add.ticket === undefined || add.commitByMs === Infinity) continue;
+    const { endedByMs, isCancelled } = history.itemOf(add.ticket);
+    const serves = (run: KeyedRun) => run.fromMs >= add.commitFromMs && !isBefore(run.add, add);
+    if (add.keeps && endedByMs < add.commitFromMs) {
+      broken.push(["keep", `${add.ticket} was merged into a job that had ended before its commit`]);
+    } else if (!add.keeps && !isCancelled && runsByKey.get(add.key)?.some(serves) !== true) {
+      broken.push([
+        "newest-runs",
+        `no job started with the request of ${add.ticket} or a newer one`,
+      ]);
+    }
+  }
+  for (const [key, runs] of runsByKey) {
+    const valid = runs.filter(({ validUntilMs }) => validUntilMs !== undefined);
+    for (const [index, run] of valid.entries()) {
+      const last = valid[index - 1];
+      if (last === undefined) continue;
+      if (run.fromMs < (last.validUntilMs ?? 0)) {
+        broken.push(["one-lease", `${run.ticket} and ${last.ticket} of ${key} had leases at once`]);
+      } else if (isBefore(run.add, last.add)) {
+        broken.push(["newest-last", `${run.ticket} started after a newer request of ${key}`]);
+      }
+    }
+  }
+  return broken;
+}
+
+function isBefore(one: KeyedAdd, other: KeyedAdd): boolean {
+  return one.commitByMs < other.beganAtMs;
+}

@@ -1,0 +1,106 @@
+/** The adds with unique keys of the torture. Their items run at the workers of postgres-load.ts. */
+import { setTimeout as delay } from "node:timers/promises";
+import type pg from "pg";
+import type { PostgresNodes } from "../support/postgres-nodes.ts";
+import type { SeededRandom } from "../support/seeded-random.ts";
+import { brokenKeyPromises, type KeyedAdd, type KeyedRun } from "../support/unique-key-history.ts";
+
+/**
+ * Each kind of damage breaks one promise: a merge leaves the old request, a `keep` finds a job that
+ * is done, and the kind `other` has no unique keys.
+ */
+export const brokenKeys = `
+  create function damage() returns trigger language plpgsql as $$
+  begin
+    if tg_op = 'UPDATE' then
+      if new.request is not null then new.request := old.request; end if;
+    elsif new.kind = 'other' then
+      new.unique_key := new.id;
+    elsif new.keeps_existing then
+      new.merged_into := (select min(id) from spillway.items where kind = 'one' and state = 'done');
+      if new.merged_into is not null then new.state := 'merged'; end if;
+    end if;
+    return new;
+  end $$;
+  create trigger damage before insert or update on spillway.items
+    for each row execute function damage()`;
+
+/** A key is left after this many adds, so that no later add hides a request that was lost. */
+const addsOfKey = 8;
+
+export class KeyedLoad {
+  readonly adds: KeyedAdd[] = [];
+  readonly runs: KeyedRun[] = [];
+  readonly #rolledBack = new Set<KeyedAdd>();
+  readonly #demand: string;
+  readonly #random: SeededRandom;
+
+  constructor(demand: string, random: SeededRandom) {
+    this.#demand = demand;
+    this.#random = random;
+  }
+
+  /** One transaction, which may commit late or roll back. */
+  async addInSql(client: pg.PoolClient): Promise<void> {
+    const { add, request, kind, uniqueKey, ifExists, wait } = this.#next();
+    await client.query("begin");
+    const { rows } = await client.query(
+      "select spillway.add($1, $2, kind => $3, unique_key => $4, if_exists => $5, delay => $6)",
+      [this.#demand, request, kind, uniqueKey, ifExists, wait],
+    );
+    await delay(this.#random.pick([0, 0, 600]));
+    if (this.#random.chance(0.2)) {
+      this.#rolledBack.add(add);
+      await client.query("rollback");
+      return;
+    }
+    add.commitFromMs = Date.now();
+    await client.query("commit");
+    Object.assign(add, { ticket: rows[0].add, commitByMs: Date.now() });
+  }
+
+  async addAt(nodes: PostgresNodes, node: string): Promise<void> {
+    const { add, request, kind, uniqueKey, ifExists, wait } = this.#next();
+    const { ticket } = await nodes.call(node, `POST /v1/demands/${this.#demand}/items`, request, {
+      "spillway-kind": kind,
+      "spillway-unique-key": uniqueKey,
+      "spillway-if-exists": ifExists,
+      "spillway-delay": wait,
+    });
+    if (ticket !== undefined) Object.assign(add, { ticket, commitByMs: Date.now() });
+  }
+
+  /** Call it when every row has ended. The database has the clock of this process. */
+  async violations(pool: pg.Pool): Promise<string[]> {
+    const { rows } = await pool.query(
+      `select spillway.ticket($1, own.id, own.secret) as ticket, item.state_at
+        from spillway.items own join spillway.items item on item.id = coalesce(own.merged_into, own.id)
+        where own.kind is not null and item.state in ('done', 'cancelled')`,
+      [this.#demand],
+    );
+    const ends = new Map(rows.map(({ ticket, state_at }) => [ticket, state_at.getTime()]));
+    const itemOf = (ticket: string) => ({ endedByMs: ends.get(ticket) ?? 0, isCancelled: false });
+    const { runs } = this;
+    const lost = this.adds.filter(({ ticket }) => ticket !== undefined && !ends.has(ticket));
+    const phantoms = runs.filter(({ add }) => this.#rolledBack.has(add));
+    const broken = brokenKeyPromises({ adds: this.adds, runs, itemOf });
+    return [
+      ...[...Map.groupBy(broken, ([checker]) => checker)].map(
+        ([checker, all]) => `${checker}, ${all.length} times: ${all[0]?.[1]}`,
+      ),
+      ...lost.map(({ ticket }) => `${ticket} leads to no job that has ended`),
+      ...phantoms.map(({ ticket }) => `${ticket} ran with a request that was rolled back`),
+    ];
+  }
+
+  #next() {
+    const [random, number, beganAtMs] = [this.#random, this.adds.length, Date.now()];
+    const [kind, keeps] = [random.pick(["one", "one", "other"]), random.chance(0.3)];
+    const uniqueKey = `key-${Math.floor(number / addsOfKey)}`;
+    const times = { beganAtMs, commitFromMs: beganAtMs, commitByMs: Infinity };
+    const add: KeyedAdd = { key: `${kind} ${uniqueKey}`, keeps, ...times };
+    this.adds.push(add);
+    const [ifExists, wait] = [keeps ? "keep" : "replace", random.pick(["0s", "0s", "200ms", "2s"])];
+    return { add, request: { keyed: number }, kind, uniqueKey, ifExists, wait };
+  }
+}
