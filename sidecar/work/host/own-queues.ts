@@ -198,14 +198,10 @@ export class OwnQueues implements OwnQueueService {
   }
 
   /** Makes the public call of an action, and says why it has changed nothing. */
-  async #change(
-    action: ItemAction,
-    ticket: string,
-    isOneOfMany: boolean,
-  ): Promise<Result<unknown>> {
-    const found = await this.#demands.withItem(ticket, () => this.#find(ticket));
+  async #change(action: ItemAction, given: string, isOneOfMany: boolean): Promise<Result<unknown>> {
+    const found = await this.#demands.withItem(given, () => this.#find(given));
     if (!found.ok) return found;
-    const { demand, state } = found.value.item;
+    const { ticket, demand, state } = found.value.item;
     if (action === "cancel" && state === "cancelled") return repeated;
     if (action === "discard" || (action === "redrive" && isOneOfMany && state === "delayed")) {
       const filter = { tickets: [ticket], state: action === "discard" ? "dead" : state } as const;

@@ -67,7 +67,7 @@ export class QueueCalls {
     const host = this.#local.guard(call, caller);
     const result = host.ok ? await this.#route(host.value, call) : host;
     if (isResultOf(call, result)) return result;
-    return refusal("INTERNAL", `The queue has given the call ${call.case} another's response.`);
+    return refusal("INTERNAL", `The queue's response to ${call.case} is of the wrong type.`);
   }
 
   /** Adds the primary's numbers to this pod's report of a Demand, if the primary responds. */

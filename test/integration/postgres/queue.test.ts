@@ -20,6 +20,7 @@ const demands = {
   ordered: {},
   overdue: {},
   dead: {},
+  picked: {},
   large: {},
   paused: { paused: true },
   locked: {},
@@ -212,6 +213,30 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     const rest = await list(`limit=2&cursor=${page.next.cursor}`);
     expect([...page.items, ...rest.items].map((it) => it.ticket)).toEqual(tickets.toReversed());
     expect((await list("key=k0")).items).toMatchObject([{ ticket: tickets[1] }]);
+  });
+
+  test("the console changes the rows that a person has picked, and no others", async () => {
+    const [kept, redriven, discarded] = await add("picked", 3);
+    await work("picked", 3, "reject", { error: { code: "SPAM", message: "refused" } });
+    const [planned] = await add("picked", 1, "run_at => now() + interval '1 hour'");
+    const primary = await nodes.primaryOf("picked");
+    const { token } = await nodes.call(primary, "POST /v1/ops-tokens");
+    const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+    const change = async (action: string, ...tickets: unknown[]): Promise<Json> => {
+      const body = JSON.stringify({ action, tickets });
+      const call = { method: "POST", path: "/v1/queues/changes", headers, body };
+      return JSON.parse((await socketCall(join(nodes.folder, primary, "ops.sock"), call)).text);
+    };
+    const refused = [{ ticket: planned, code: "INVALID_ARGUMENT" }];
+    for (const [action, ticket] of Object.entries({ redrive: redriven, discard: discarded })) {
+      expect(await change(action, ticket, planned)).toMatchObject({ changed: [ticket], refused });
+    }
+    await change("cancel", planned);
+    expect((await ask("picked", "GET ~/items")).items).toMatchObject([
+      { ticket: kept, state: "dead" },
+      { ticket: redriven, state: "ready" },
+      { ticket: planned, state: "cancelled" },
+    ]);
   });
 
   test("an open transaction that has the key of an add refuses only that add", async () => {
