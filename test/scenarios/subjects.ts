@@ -12,6 +12,7 @@ import { batches } from "./batches.ts";
 import { changes } from "./changes.ts";
 import { failover } from "./failover.ts";
 import { filters } from "./filters.ts";
+import { keyScopes } from "./key-scopes.ts";
 import { keys } from "./keys.ts";
 import { options } from "./options.ts";
 import { order } from "./order.ts";
@@ -32,6 +33,7 @@ export const subjects = [
   order,
   times,
   filters,
+  keyScopes,
   changes,
   steps,
   batches,

@@ -1,0 +1,80 @@
+/** Where and how long a key holds, and which items it selects in a filter. */
+import { expect } from "vitest";
+import { hourMs, refusalOf, reject, Subject } from "./rig/scenario.ts";
+
+export const keyScopes = new Subject("key-scopes");
+
+const kinds = [{}, { kind: "receipt" }, { kind: "parcel" }];
+const later = { delayMs: hourMs };
+
+keyScopes.scenario(
+  "an idempotency key holds within its kind, also when its outcome is gone",
+  { needs: ["merged adds", "clock"], spec: { retention: { maxAge: "1s" } } },
+  async (queue) => {
+    const addAll = () =>
+      Promise.all(kinds.map((it) => queue.add({}, { ...it, idempotencyKey: "order-7" })));
+    const ids = await addAll();
+    expect(new Set(ids).size).toBe(3);
+    expect(await addAll()).toEqual(ids);
+    await queue.wait(5_000);
+    expect(await addAll()).toEqual(ids);
+    expect(queue.events("started")).toHaveLength(3);
+  },
+);
+
+for (const ifExists of ["replace", "keep"] as const) {
+  keyScopes.scenario(
+    `a unique key with ${ifExists} neither merges nor blocks items of different kinds`,
+    { needs: ["running items"], concurrency: 3 },
+    async (queue) => {
+      const options = { uniqueKey: "order-7", ifExists };
+      await queue.pause();
+      for (const it of kinds) await queue.add({ hang: true }, { ...it, ...options });
+      await queue.resume();
+      await queue.until(() => queue.events("started").length === 3);
+      for (const { ticket } of queue.events("started")) await queue.finish(ticket);
+    },
+  );
+}
+
+keyScopes.scenario("an ordering key spans kinds", { needs: ["scheduling"] }, async (queue) => {
+  const first = await queue.add({}, { kind: "receipt", orderingKey: "order-7", ...later });
+  const second = await queue.add({ name: "parcel" }, { kind: "parcel", orderingKey: "order-7" });
+  await queue.result(await queue.add({ name: "other" }));
+  await queue.cancel(first);
+  await queue.result(second);
+  expect(queue.started).toEqual(["other", "parcel"]);
+});
+
+for (const field of ["idempotencyKey", "uniqueKey", "orderingKey"] as const) {
+  const key = { [field]: "order-7" };
+
+  keyScopes.scenario(
+    `a filter's ${field} selects exactly that key, in all kinds`,
+    async (queue) => {
+      const ids: string[] = [];
+      for (const it of kinds) ids.push(await queue.add({}, { ...it, ...key, ...later }));
+      const other = await queue.add({}, { [field]: "order-70", fairnessKey: "order-7", ...later });
+      expect(await queue.ids(key)).toEqual(ids);
+      expect(await queue.cancelMany({ ...key, kind: "parcel" })).toMatchObject({ changed: 1 });
+      expect(await queue.counts(key)).toEqual({ delayed: 2, cancelled: 1 });
+      expect(await queue.cancelMany(key)).toMatchObject({ changed: 2 });
+      expect(await queue.ids({ state: "delayed" })).toEqual([other]);
+    },
+  );
+
+  keyScopes.scenario(`a dead item is redriven and discarded by its ${field}`, async (queue) => {
+    const ids = [await queue.add({ reject }, key), await queue.add({ reject })];
+    for (const id of ids) await queue.result(id);
+    expect(await queue.redriveMany(key)).toMatchObject({ changed: 1 });
+    await queue.until(async () => (await queue.counts()).dead === 2);
+    await queue.discardMany(key);
+    expect(await queue.ids()).toEqual(ids.slice(1));
+  });
+
+  keyScopes.scenario(`a cancel with an empty ${field} is refused, even with all`, async (queue) => {
+    await queue.add({}, later);
+    expect(await refusalOf(queue.cancelMany({ [field]: "", all: true }))).toBe("INVALID_ARGUMENT");
+    expect(await queue.counts()).toEqual({ delayed: 1 });
+  });
+}
