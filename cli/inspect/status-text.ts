@@ -10,8 +10,7 @@ export interface StatusSections {
     readonly title: string;
     readonly rows: readonly (readonly string[])[];
   };
-  /** `live` is false for numbers from the status of a resource. */
-  readonly demands: readonly (DemandStatus & { readonly live?: boolean })[];
+  readonly demands: readonly DemandStatus[];
   readonly capabilities: readonly (CapabilityStatus & {
     /**
      * Used if only the number of connected demands is known.
@@ -27,7 +26,7 @@ export interface StatusSections {
 export function formatStatus({ hosts, ...work }: StatusSections): string {
   const demands = work.demands.map((demand) => {
     const { name, counts, progress, limited, replication } = demand;
-    const isKnown = replication?.state !== "noPrimary" || demand.live === false;
+    const isKnown = demand.countsUnknown !== true;
     return [
       name,
       ...Object.entries(counts).map(([state, count]) => `${isKnown ? count : "?"} ${state}`),

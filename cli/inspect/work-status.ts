@@ -38,6 +38,8 @@ export interface DemandCounts {
 export interface DemandStatus {
   readonly name: string;
   readonly counts: DemandCounts;
+  /** Nothing is known of the queue, so the zeros of its items and providers mean nothing. */
+  readonly countsUnknown?: true;
   /** The maximum over all queues. 0 if no item is ready. */
   readonly oldestReadySeconds: number;
   /** For each queue, as in the manifest. */
@@ -165,6 +167,7 @@ function sumDemand(name: string, all: readonly DemandReport[]): DemandStatus {
       done: sum(({ counts }) => counts.done),
       dead: sum(({ counts }) => counts.dead),
     },
+    ...(queues.length === 0 && { countsUnknown: true }),
     oldestReadySeconds: Math.max(0, ...queues.map((queue) => queue.oldestReadySeconds)),
     desiredProviders: Math.max(...all.map((queue) => queue.desiredProviders)),
     maxProviders: Math.max(...all.map((queue) => queue.maxProviders)),
@@ -358,17 +361,15 @@ function peerProblems(one: ObservedSidecar, all: readonly ObservedSidecar[]): Pr
   );
   return one.report.peers.flatMap(({ id, connected, notConnected }) => {
     const other = all.find(({ nodeId }) => nodeId === id)?.report;
-    const fits =
-      other?.ok === true &&
-      underProvided.some((demand) => other.capabilities.some((it) => isSameRoute(it, demand)));
-    return connected || notConnected === undefined || !fits
-      ? []
-      : [
-          problem(
-            "PEER_NOT_CONNECTED",
-            `The sidecar of ${one.name} is not connected to ${id}: ${notConnected}`,
-          ),
-        ];
+    if (connected || other?.ok !== true) return [];
+    const fits = underProvided.some((demand) =>
+      other.capabilities.some((it) => isSameRoute(it, demand)),
+    );
+    // The provider dials the queue, so it knows best why that fails.
+    const reason = other.peers.find((it) => it.id === one.nodeId)?.notConnected ?? notConnected;
+    if (!fits || reason === undefined) return [];
+    const text = `The sidecar of ${one.name} is not connected to ${id}: ${reason}`;
+    return [problem("PEER_NOT_CONNECTED", text)];
   });
 }
 

@@ -357,8 +357,8 @@ export class Neighbourhood {
     const addresses = neighbour.endpoints.map(formatEndpoint);
     const base = { id: neighbour.nodeId, addresses, sources: neighbour.sources };
     if (connection === undefined) {
-      const notConnected = this.#whyNotConnected.get(neighbour.nodeId) ?? "no connection is needed";
-      return { ...base, connected: false, notConnected };
+      const notConnected = this.#whyNotConnected.get(neighbour.nodeId);
+      return { ...base, connected: false, ...(notConnected !== undefined && { notConnected }) };
     }
     const { streamCount, sentBytes, receivedBytes } = connection.stats;
     const rtt = connection.rttMs === undefined ? {} : { rttMs: connection.rttMs };

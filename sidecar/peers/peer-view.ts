@@ -9,6 +9,6 @@ export interface PeerView {
   readonly lanes?: number;
   readonly sentBytes?: number;
   readonly receivedBytes?: number;
-  /** A sentence that says why the peer is not connected. */
+  /** Why the last dial has failed or the last connection has ended. Absent if there was none. */
   readonly notConnected?: string;
 }

@@ -299,6 +299,7 @@ function demandOf(
   return {
     name,
     counts: { ready, leased, delayed, done, dead },
+    ...(items === undefined && { countsUnknown: true }),
     oldestReadySeconds: Math.max(0, Math.round((nowEpochMs - sinceMs) / 1_000)),
     desiredProviders: spec?.desiredProviders ?? 0,
     maxProviders: spec?.maxProviders ?? 0,

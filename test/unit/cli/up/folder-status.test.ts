@@ -326,11 +326,25 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     ],
   ],
   [
+    "why a provider cannot reach a queue that has never dialled it",
+    [
+      observed("a", {
+        demands: [demand({ providers: [] })],
+        peers: [{ id: "b-0.abc", connected: false }],
+      }),
+      observed("b", {
+        capabilities: [capability],
+        peers: [{ id: "a-0.abc", connected: false, notConnected: "ECONNREFUSED" }],
+      }),
+    ],
+    [withFacts("Demand thumbs", "no provider"), withFacts("a-0", "b-0.abc", "ECONNREFUSED")],
+  ],
+  [
     "not two nodes that need no connection",
     [
       observed("a", {
         capabilities: [capability],
-        peers: [{ id: "b-0.abc", connected: false, notConnected: "no connection is needed" }],
+        peers: [{ id: "b-0.abc", connected: false, notConnected: "the connection is not in use" }],
       }),
       observed("b", { capabilities: [capability] }),
     ],

@@ -463,3 +463,9 @@ test("a primary whose pod is gone is still called by its name", () => {
   expect(status.problems).toEqual([withFacts("web-9")]);
   expect(JSON.stringify(status)).not.toContain("0f3a");
 });
+
+test("status shows no numbers for a queue that neither it nor the operator reaches", () => {
+  const status = clusterStatus(observed({ demands: [demand({ conditions: well })] }));
+  expect(status.demands).toMatchObject([{ countsUnknown: true }]);
+  expect(formatStatus(clusterSections(status))).toMatch(/\? ready .*\? delayed/);
+});
