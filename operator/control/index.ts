@@ -52,3 +52,4 @@ export type { PodIdentity } from "./identity/pod-identity.ts";
 export type { SecretStore, StoredSecret, TokenReviews, TokenReviewStatus } from "./ports.ts";
 export type { SidecarState } from "./hub/sidecar-state.ts";
 export type { PreviousStart } from "./hub/sidecar-state.ts";
+export type { Hold } from "./config/config-part.ts";

@@ -26,7 +26,8 @@ export { enforcedPolicy, isOperator } from "./validating-policy.ts";
 export { deputyPolicy, operatorPodPolicy } from "./policies.ts";
 export { type InjectionMode, injectionModes, ownObjects } from "./own-objects.ts";
 export { operatorAccess, type AccessOptions } from "./roles.ts";
-export { replaceCommand, restartCommand, workloadOf } from "./restart-command.ts";
+export { replaceCommand, restartCommand } from "./restart-command.ts";
+export { revisionOf, rolloutProceeds, workloadOf } from "./rollouts.ts";
 export {
   admits,
   isOnLostNode,

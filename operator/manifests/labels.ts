@@ -40,6 +40,11 @@ export const annotations = {
   stateVolume: "spillway.dev/state-volume",
   /** The name of the Secret with the address of the pod's database, for durability `Postgres`. */
   postgresSecret: "spillway.dev/postgres-secret",
+  /**
+   * `proceed` on a running pod releases all pods of its revision that wait for a queue. A template
+   * cannot have it, because it would then release every later revision too.
+   */
+  rollout: "spillway.dev/rollout",
   /** On a relief StatefulSet: the epoch, the current and next size, the pods and their places. */
   ring: "spillway.dev/ring",
   /** On the Lease: the uid of the ServiceAccount that the holder uses. */

@@ -1,37 +1,12 @@
 import { labels as ownLabels } from "./labels.ts";
-
-/** The fields of a pod's metadata that identify its controller. */
-export interface OwnedPod {
-  readonly name: string;
-  readonly namespace?: string;
-  readonly labels?: Readonly<Record<string, string>>;
-  readonly ownerReferences?: readonly {
-    readonly kind: string;
-    readonly name: string;
-    readonly controller?: boolean;
-  }[];
-}
-
-/**
- * The API server accepts any string as an owner's name, and users paste our command into a shell.
- */
-const dnsName = /^[a-z0-9][-a-z0-9.]{0,252}$/;
-
-/** The workload whose rollouts replace a pod, such as `deployment/web`. A Job is none. */
-export function workloadOf({ labels = {}, ownerReferences }: OwnedPod): string | undefined {
-  const owner = ownerReferences?.find((it) => it.controller === true && dnsName.test(it.name));
-  const hash = labels["pod-template-hash"] ?? "";
-  if (owner?.kind === "ReplicaSet" && hash !== "" && owner.name.endsWith(`-${hash}`)) {
-    return `deployment/${owner.name.slice(0, -hash.length - 1)}`;
-  }
-  const isSet = owner?.kind === "StatefulSet" || owner?.kind === "DaemonSet";
-  return isSet ? `${owner.kind.toLowerCase()}/${owner.name}` : undefined;
-}
+import { dnsName, type OwnedPod, workloadOf } from "./rollouts.ts";
 
 /** The command that restarts a pod's workload, or a hint if there is no such command. */
 export function restartCommand(pod: OwnedPod): string {
   const [{ name, namespace = "" }, workload] = [pod, workloadOf(pod)];
-  if (workload === undefined) return `create pod ${namespace}/${name} again`;
+  if (workload === undefined || workload.startsWith("replicaset/")) {
+    return `create pod ${namespace}/${name} again`;
+  }
   return `kubectl rollout restart ${workload} -n ${namespace}`;
 }
 

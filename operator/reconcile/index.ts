@@ -12,10 +12,11 @@ export {
 } from "./scaling/capability.ts";
 export type { ObservedDedicatedPods } from "./demand/dedicated-pods.ts";
 export {
-  explainWaitAfterMs,
+  awaitsCopy,
+  type ReachInput,
   rolloutWaitsEvent,
-  type WaitReason,
-  whyRolloutWaits,
+  type Wait,
+  whyUnreached,
 } from "./demand/rollout.ts";
 export type { KeptQueue } from "./scaling/kept-queues.ts";
 export { type Backlog, sizeClassOf } from "./demand/backlog.ts";

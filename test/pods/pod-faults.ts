@@ -62,6 +62,25 @@ export function blockPeerPort(...pods: readonly PodName[]): () => void {
   };
 }
 
+/**
+ * The sidecars of these pods can connect only to each other, until the test ends.
+ * @returns what ends it earlier.
+ */
+export function separateSidecars(names: readonly PodName[]): () => void {
+  const pods = names.map(readPod);
+  const ips = pods.map(({ status }) => status.podIP).join();
+  const nodes = [...new Set(pods.map(({ spec }) => spec.nodeName))];
+  const rule = ["FORWARD", "--source", ips, "--destination", ips, "--jump", "ACCEPT"];
+  const unblock = blockPeerPort(...names);
+  for (const node of nodes) openedRig().iptables(node, ["--insert", ...rule]);
+  const join = (): void => {
+    unblock();
+    for (const node of nodes.splice(0)) openedRig().iptables(node, ["--delete", ...rule]);
+  };
+  onTestFinished(join);
+  return join;
+}
+
 /** The cluster may have a single DNS server, and new sidecars need it to find the operator. */
 export function moveDnsTo(node: string): void {
   const spec = { nodeSelector: { "kubernetes.io/hostname": node } };

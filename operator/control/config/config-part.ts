@@ -16,11 +16,20 @@ export type ConfigPart =
   /** 32 bytes. Never log it. */
   | { readonly type: "announcementKey"; readonly key: Uint8Array };
 
-export const holdPart: Part<ConfigPart> = {
-  key: "hold",
-  digest: digestOf(Buffer.from("hold")),
-  value: { type: "hold" },
-};
+/** Keeps a new pod unready, so that a rollout waits for its queues. */
+export interface Hold {
+  /** See `ConfigDelta.hold_renewal`. */
+  readonly renewal: number;
+  /** See `ConfigDelta.tested_nodes`. */
+  readonly testedNodes: readonly string[];
+}
+
+export const holdKey = "hold";
+
+export function holdPart({ renewal, testedNodes }: Hold): Part<ConfigPart> {
+  const digest = digestOf(Buffer.from([holdKey, renewal, ...testedNodes].join(" ")));
+  return { key: holdKey, digest, value: { type: "hold" } };
+}
 
 export function resourcePart(resource: Resource): Part<ConfigPart> {
   const digest = digestOf(toBinary(ResourceSchema, resource));

@@ -1,6 +1,6 @@
 /** The resources that select a pod. Its sidecar may receive, and report on, only these. */
 import { controlLimits } from "../control-limits.ts";
-import { type ConfigPart, holdPart, retainedPart } from "./config-part.ts";
+import { type ConfigPart, type Hold, holdPart, retainedPart } from "./config-part.ts";
 import type {
   DescriptorSetBytes,
   Desired,
@@ -35,8 +35,8 @@ export interface PodAssignment {
   readonly servedTierUid?: string | undefined;
   /** The uids of unreadable resources that may select the pod. The sidecar retains them. */
   readonly unreadUids?: readonly string[];
-  /** The pod must stay unready, so that a rollout waits for its queues. @default false */
-  readonly isHeld?: boolean;
+  /** Present if the pod must stay unready, so that a rollout waits for its queues. */
+  readonly hold?: Hold | undefined;
 }
 
 export interface NamespaceTrust {
@@ -57,7 +57,7 @@ export class BoundedAssignment implements PodAssignment {
   readonly tiers: readonly DesiredTier[];
   readonly servedTierUid: string | undefined;
   readonly unreadUids: readonly string[];
-  readonly isHeld: boolean;
+  readonly hold: Hold | undefined;
   #resources: ReadonlyMap<string, Desired> | undefined;
 
   constructor(assignment: PodAssignment) {
@@ -68,7 +68,7 @@ export class BoundedAssignment implements PodAssignment {
     this.tiers = firstByName(tiers);
     this.servedTierUid = servedTierUid;
     this.unreadUids = unreadUids;
-    this.isHeld = assignment.isHeld ?? false;
+    this.hold = assignment.hold;
   }
 
   /** The resources by uid. Built on first use, because thousands of pods may not be attached. */
@@ -92,7 +92,7 @@ export function configSnapshot(
 ): Snapshot<ConfigPart> {
   const resources = [...assignment.resources.values()].map(({ part }) => part);
   const unread = assignment.unreadUids.map((uid) => retainedPart(uid));
-  const hold = assignment.isHeld ? [holdPart] : [];
+  const hold = assignment.hold === undefined ? [] : [holdPart(assignment.hold)];
   return snapshotOf([...unread, ...resources, ...hold, ...trustParts(trust)]);
 }
 

@@ -96,7 +96,9 @@ export function checkReport(report: Report): Problem {
     firstProblem(tiers, (it) => tooLong("tiers.unknown_format", it.unknownFormat, 256)) ??
     firstProblem(tiers, (it) => tooLong("tiers.disk_problem", it.diskProblem, maxMessageLength)) ??
     tooMany("unreachable_nodes", report.unreachableNodes, 64) ??
+    tooMany("connected_nodes", report.connectedNodes, maxNodes) ??
     nodesProblem([
+      ...report.connectedNodes,
       ...report.unreachableNodes,
       ...demands.flatMap((it) => it.connectedProviders),
       ...capabilities.flatMap((it) => it.joinedNodes),

@@ -14,7 +14,7 @@ import {
   type DescriptorSet,
   DescriptorSetSchema,
 } from "../../../proto/gen/spillway/control/v1/node_config_pb.ts";
-import { type ConfigPart, holdPart } from "../config/config-part.ts";
+import { type ConfigPart, type Hold, holdKey } from "../config/config-part.ts";
 import type { Delta } from "../config/delta-tracker.ts";
 import type { ResolvedHubOptions } from "./hub-options.ts";
 import type { PodRecord } from "./pod-record.ts";
@@ -106,7 +106,7 @@ function nextConfigDelta(attachment: Attachment, record: PodRecord): ResponseKin
   dropUnnamedSets(attachment, record);
   // The sidecar may open a queue with this delta for which it has dropped the notice.
   attachment.sentNotices = undefined;
-  return { case: "configDelta", value: configDelta(delta, record.assignment.isHeld) };
+  return { case: "configDelta", value: configDelta(delta, record.assignment.hold) };
 }
 
 /**
@@ -119,9 +119,15 @@ function dropUnnamedSets({ descriptorSets }: Attachment, { config }: PodRecord):
   for (const hash of descriptorSets) if (!named.has(hash)) descriptorSets.delete(hash);
 }
 
-function configDelta({ base, version, changed, removed }: Delta<ConfigPart>, isHeld: boolean) {
-  const uids = removed.filter((key) => key !== holdPart.key);
-  const delta = create(ConfigDeltaSchema, { version, removed: uids, isHeld });
+function configDelta({ base, version, changed, removed }: Delta<ConfigPart>, hold?: Hold) {
+  const uids = removed.filter((key) => key !== holdKey);
+  const delta = create(ConfigDeltaSchema, {
+    version,
+    removed: uids,
+    isHeld: hold !== undefined,
+    holdRenewal: hold?.renewal,
+    testedNodes: hold?.testedNodes.slice(),
+  });
   if (base !== undefined) delta.base = base;
   for (const part of changed) {
     if (part.type === "resource") delta.resources.push(part.resource);

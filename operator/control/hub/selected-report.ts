@@ -59,6 +59,7 @@ export function usedReport(report: Report): Report {
     multicast,
     peerAddress,
     unreachableNodes: shared(report.unreachableNodes),
+    connectedNodes: shared(report.connectedNodes),
   });
 }
 

@@ -18,6 +18,7 @@ import {
   retainedCapability,
   retainedDemand,
   retainedTier,
+  type Hold,
   type PodAssignment,
   sharedTier,
   standbyDemand,
@@ -73,9 +74,9 @@ export class Assignments {
 
   /**
    * Sends a pod's assignment, once all resources that may select it have been reconciled.
-   * @param isHeld the pod must stay unready, so that a rollout waits.
+   * @param hold keeps the pod unready, so that a rollout waits.
    */
-  assign(pod: CachedPod, isHeld = false): void {
+  assign(pod: CachedPod, hold?: Hold): void {
     const { cluster, sidecars } = this.#components;
     // We cannot know what selects it, so its sidecar continues with what it has. Release its last
     // assignment, which would keep old contracts in memory.
@@ -104,7 +105,7 @@ export class Assignments {
       tiers: this.#withParticipants(tiers.desired, selecting.tiers, pod),
       ...(servedTier === undefined ? {} : { servedTierUid: servedTier.metadata.uid }),
       unreadUids,
-      ...(isHeld && { isHeld }),
+      ...(hold && { hold }),
     };
     sidecars.assign(assignment);
     this.#charge(pod, this.#estimateBytes(assignment, servedTier));

@@ -3,9 +3,12 @@
  * the operator's memory does not depend on what others write into them.
  */
 import {
+  annotations as ownAnnotations,
   isOnLostNode,
   labels as ownLabels,
   podDeletionCost,
+  revisionOf,
+  rolloutProceeds,
   workloadOf,
 } from "../../manifests/index.ts";
 import { type ApiObject, type ResourceType, resourceType } from "../../kubernetes/index.ts";
@@ -22,6 +25,10 @@ export interface CachedPod extends ApiObject {
   readonly isOfJob?: true;
   /** The kind and the name of the workload whose rollouts replace it, if there is one. */
   readonly workload?: string;
+  /** Identifies its template among those of its workload. */
+  readonly revision?: string | undefined;
+  /** A person has annotated it, so that no pod of its revision waits for a queue. */
+  readonly releasesRevision?: true;
   /** Its Kubernetes node has stopped reporting. */
   readonly isOnLostNode?: true;
   /** The CPU request of the whole pod. Absent if it has none. */
@@ -84,12 +91,14 @@ export function slimPod(pod: CachedPod): CachedPod {
   const trust = injectedTrust(pod);
   const isOfJob = metadata.ownerReferences?.some(({ kind }) => kind === "Job") === true;
   const workload = workloadOf(metadata);
+  const releasesRevision = metadata.annotations?.[ownAnnotations.rollout] === rolloutProceeds;
   const cached = {
     metadata: slim,
     ...(trust === undefined ? {} : { trust }),
     ...(hasTooManyLabels ? { hasTooManyLabels } : {}),
     ...(isOfJob ? { isOfJob } : {}),
-    ...(workload !== undefined && { workload }),
+    ...(workload !== undefined && { workload, revision: revisionOf(metadata) }),
+    ...(releasesRevision && { releasesRevision }),
     ...(isOnLostNode(pod) && { isOnLostNode: true as const }),
     ...(cpuMillicores > 0 && { cpuMillicores }),
     ...(nodeName !== undefined && { spec: { nodeName, terminationGracePeriodSeconds } }),

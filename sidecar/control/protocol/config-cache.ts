@@ -11,6 +11,7 @@ import type {
   DescriptorSet,
   Resource,
 } from "../../../proto/gen/spillway/control/v1/node_config_pb.ts";
+import type { FullConfig } from "./control-events.ts";
 import { controlLimits } from "./control-limits.ts";
 
 /**
@@ -43,7 +44,7 @@ export class ConfigCache {
   #peersVersion: Version | undefined;
   #trustBundle = "";
   #announcementKey: Uint8Array = new Uint8Array();
-  #isHeld = false;
+  #hold: FullConfig["hold"];
 
   constructor(stored: StoredConfig = {}) {
     for (const set of stored.descriptorSets ?? []) this.addDescriptorSet(set);
@@ -71,9 +72,9 @@ export class ConfigCache {
     return this.#announcementKey;
   }
 
-  /** Whether the pod must stay unready. It is not stored, so a restart ends the hold. */
-  get isHeld(): boolean {
-    return this.#isHeld;
+  /** Present if the pod must stay unready. It is not stored, so a restart ends the hold. */
+  get hold(): FullConfig["hold"] {
+    return this.#hold;
   }
 
   resources(): readonly Resource[] {
@@ -112,7 +113,8 @@ export class ConfigCache {
     }
     if (delta.trustBundle !== undefined) this.#trustBundle = delta.trustBundle.pem;
     if (delta.announcementKey.length > 0) this.#announcementKey = delta.announcementKey;
-    this.#isHeld = delta.isHeld;
+    const { isHeld, holdRenewal: renewal, testedNodes } = delta;
+    this.#hold = isHeld ? { renewal, testedNodes } : undefined;
     this.#configVersion = delta.version;
     this.#dropUnnamedSets();
     return "applied";

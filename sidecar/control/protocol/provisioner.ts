@@ -126,7 +126,7 @@ export class Provisioner {
     if (sameVersion(version, this.#emittedVersion)) return [];
     const isFirst = this.#emittedVersion === undefined;
     this.#emittedVersion = version;
-    const { announcementKey, isHeld } = this.cache;
+    const { announcementKey, hold } = this.cache;
     const configure: ControlEffect = {
       type: "configure",
       config: {
@@ -135,7 +135,7 @@ export class Provisioner {
         resources: this.cache.resources(),
         descriptorSets: this.cache.descriptorSets(),
         announcementKey,
-        ...(isHeld && { isHeld }),
+        ...(hold && { hold }),
       },
     };
     return isFirst ? [configure, this.#peers()] : [configure];

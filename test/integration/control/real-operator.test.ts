@@ -12,6 +12,7 @@ import {
   desiredCapability,
   desiredDemand,
   type DesiredTier,
+  type Hold,
 } from "../../../operator/control/index.ts";
 import { check, schemas } from "../../../resources/index.ts";
 import { Applied } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
@@ -110,7 +111,7 @@ interface Selected {
   readonly demand?: true;
   readonly capability?: true;
   readonly tiers?: readonly DesiredTier[];
-  readonly isHeld?: true;
+  readonly hold?: Hold;
 }
 
 function assign({ plane, host }: Operator, pod: TestPod, selected: Selected): void {
@@ -119,7 +120,7 @@ function assign({ plane, host }: Operator, pod: TestPod, selected: Selected): vo
     demands: selected.demand === true ? [echoDemand()] : [],
     capabilities: selected.capability === true ? [echoCapability()] : [],
     tiers: selected.tiers ?? [],
-    isHeld: selected.isHeld ?? false,
+    hold: selected.hold,
   });
 }
 
@@ -166,18 +167,30 @@ describe("sidecars of a real operator", () => {
       const url = `http://127.0.0.1:${String(sidecar.addresses.admin?.port)}/readyz?configured`;
       return (await fetch(url)).ok;
     };
+    const hold = { renewal: 0, testedNodes: [] };
     const [released, restarted] = [testPod("released"), testPod("restarted")];
-    const first = await startPod(operator, { demand: true, isHeld: true }, released);
-    const second = await startPod(operator, { demand: true, isHeld: true }, restarted);
+    const first = await startPod(operator, { demand: true, hold }, released);
+    const second = await startPod(operator, { demand: true, hold }, restarted);
     expect([await isReady(first), await isReady(second)]).toEqual([false, false]);
     assign(operator, released, { demand: true });
     await eventually(() => isReady(first));
-    assign(operator, released, { demand: true, capability: true, isHeld: true });
+    assign(operator, released, { demand: true, capability: true, hold });
     await eventually(() => operator.plane.sidecar(first.nodeId)?.acknowledged?.size === 2);
     await second.stop();
     await (await second.start({ podIps: [operator.host] })).ready();
     expect([await isReady(first), await isReady(second)]).toEqual([true, true]);
     await eventually(() => operator.plane.sidecar(second.nodeId)?.report?.isReleased);
+  });
+
+  it("test a connection for which they have no use while they are held, and report it", async () => {
+    const operator = await startOperator();
+    // Two producers with their own queues know each other, but never connect.
+    const [{ nodeId }, held] = [await startPod(operator, { demand: true }), testPod("held")];
+    await startPod(operator, { demand: true, hold: { renewal: 0, testedNodes: [] } }, held);
+    const connected = () => operator.plane.sidecar(held.uid)?.report?.connectedNodes;
+    expect(await eventually(connected)).toEqual([]);
+    assign(operator, held, { demand: true, hold: { renewal: 0, testedNodes: [nodeId] } });
+    await eventually(() => connected()?.includes(nodeId));
   });
 
   it("reach the operator and each other over IPv6", async () => {

@@ -1,6 +1,5 @@
 /** Rollouts of producers that go on adding, while a slow worker leaves a backlog. */
 import { beforeAll, expect, test } from "vitest";
-import { blockPeerPort } from "../pod-faults.ts";
 import { Day } from "./day.ts";
 import { startNeighbours } from "./neighbours.ts";
 import { installOnControlNode, producers, spreadOverNodes, workers } from "./workloads.ts";
@@ -23,27 +22,6 @@ test("a rollout of producers and workers at once loses nothing", async (context)
   await day.goesOn();
   await day.fill(600);
   await day.replaced(await day.restart("asks", "does"));
-  await day.goesOn();
-  await day.expectNothingLost();
-});
-
-test("a rollout whose new pods cannot reach the old waits, and loses nothing", async (context) => {
-  const day = new Day(context, "blocked");
-  await day.deploy(producers({ replicas: 2 }), workers());
-  await day.goesOn();
-  await day.fill(600);
-  const unblock = blockPeerPort(
-    ...[...day.timeline.pods.keys()].map((name) => ({ namespace: day.namespace, name })),
-  );
-  context.onTestFinished(unblock);
-  const old = await day.restart("asks");
-  const isExplained = () => day.timeline.events.some(({ reason }) => reason === "RolloutWaits");
-  await day.until("the event RolloutWaits", isExplained, 90_000);
-  await day.goesOn();
-  expect(day.running("asks"), "only the old pods are ready").toEqual(old);
-  expect(day.pods("asks")).toHaveLength(old.length + 1);
-  unblock();
-  await day.replaced(old);
   await day.goesOn();
   await day.expectNothingLost();
 });

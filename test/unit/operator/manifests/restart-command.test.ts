@@ -14,6 +14,10 @@ test("the restart command is a rollout restart of the pod's owner", () => {
   );
 });
 
+test("kubectl cannot restart a ReplicaSet of another owner, so no command is offered", () => {
+  expect(commandFor("ReplicaSet", "web-77c4")).not.toContain("kubectl");
+});
+
 test.each([
   ["StatefulSet", "web; touch /tmp/PWNED #"],
   ["DaemonSet", "$(touch /tmp/PWNED)"],

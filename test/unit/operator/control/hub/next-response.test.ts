@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { DesiredDemand } from "../../../../../operator/control/index.ts";
 import { ConfigCache } from "../../../../../sidecar/control/protocol/config-cache.ts";
 import { testDemand, testPod } from "../../../../support/control-rig.ts";
-import { HubRig } from "../../../../support/hub-rig.ts";
+import { HubRig, only } from "../../../../support/hub-rig.ts";
 
 /** A Demand of one of a few contracts: which one, its descriptor set's first character says. */
 function demandOf(uid: string, contract: string): DesiredDemand {
@@ -99,4 +99,16 @@ test("every contract has its descriptor set, in any order of assignments and rea
     }),
     { numRuns: 200 },
   );
+});
+
+test("each renewal of a hold reaches the sidecar, and so does its end", () => {
+  const [rig, cache] = [HubRig.leading(), new ConfigCache()];
+  const pod = rig.assign(testPod());
+  const stream = rig.attach(pod);
+  const holds = [0, 1, 2].map((renewal) => ({ renewal, testedNodes: ["a"] }));
+  for (const hold of [...holds, undefined]) {
+    rig.assign(pod, { hold });
+    cache.applyConfig(only(rig.takeAll(stream), "configDelta"));
+    expect(cache.hold).toEqual(hold);
+  }
 });
