@@ -40,7 +40,7 @@ export const conditionReasons = {
   BacklogTooLarge:
     "A replicated queue has a backup, but a new pod is unlikely to copy it before the grace period of both ends. The estimate is for a busy node, and adds up all queues of the primary's pod: 10 s to start, and 3.3 MB a second for each 100m of CPU that the pod requests, up to one core, with 1 KiB added for each item. Raise `terminationGracePeriodSeconds` as the message says, or request more CPU.",
   DatabaseAway:
-    "A pod of a Demand with durability Postgres cannot use its database, or uses another one than the others. The message names the pod, the cause and the remedy. Rows are not lost, but that pod's adds fail, and without any pod nothing is granted.",
+    "A pod of a Demand with durability Postgres cannot use its database, or uses another one than the others. The message names the pod, the cause and the remedy. Rows are not lost, but that pod's adds fail, and without any pod nothing is granted. While other pods serve the queue, a pod that cannot use the database only makes the Demand `Degraded`.",
   NodeLost:
     "All replicas of a replicated queue are on nodes that have stopped responding. The queue waits for them, and adds fail with `QUEUE_AWAY`. The message has the command that ends the wait, and says what that loses. See docs/runbooks/queue-node-lost.md.",
   PeerPortBlocked:

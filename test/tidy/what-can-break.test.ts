@@ -44,7 +44,7 @@ const tellable = [
 /** What the places say of a situation, as `tellable` names it. */
 function toldBy({ says }: Situation): string[] {
   const { condition = "", status: [code] = [], alert } = says;
-  return [condition.split(" ")[1], code, alert].filter((it) => it !== undefined);
+  return [condition.split(" ")[1], code, alert].flat().filter((it) => it !== undefined);
 }
 
 /** @returns what has no row. */

@@ -11,7 +11,7 @@ function seen({ condition, kubectl, status, check, readyz, alert }: Said): strin
     ...(status === undefined ? [] : [`status: “${status[1]}”`]),
     ...(check === undefined ? [] : [`check: “${check}”`]),
     ...(readyz === undefined ? [] : [`/readyz: “${readyz}”`]),
-    ...(alert === undefined ? [] : [`[${alert}](../runbooks/${runbookOf(alert)})`]),
+    ...[alert ?? []].flat().map((it) => `[${it}](../runbooks/${runbookOf(it)})`),
   ];
   return lines.join("<br>");
 }

@@ -461,16 +461,32 @@ groups:
             Adds fail until the node is back, or until you run the command in the Demand's condition Ready.
           runbook_url: docs/runbooks/queue-node-lost.md
 
+      - alert: SpillwayPodWithoutDatabase
+        expr: >-
+          min by (namespace, demand) (spillway_demand_database_up)
+          < max by (namespace, demand) (spillway_demand_database_up)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A pod cannot use the database of its queue, although others can.
+          description: >-
+            For 5 minutes, a pod of Demand {{ $labels.namespace }}/{{ $labels.demand }} has not been able to use its
+            database, so its adds fail. The Demand's condition Degraded has the cause.
+          runbook_url: docs/runbooks/pod-without-database.md
+
       - alert: SpillwayDatabaseAway
-        expr: min by (namespace, demand) (spillway_demand_database_up) == 0
+        expr: >-
+          max by (namespace, demand) (spillway_demand_database_up) == 0
+          or max by (namespace, demand) (spillway_demand_database_up and spillway_demand_primary == 1) == 0
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: A pod cannot use the database that has its queue.
+          summary: A queue cannot use its database.
           description: >-
-            For 1 minute, a pod of Demand {{ $labels.namespace }}/{{ $labels.demand }} has not been able to use its
-            database. Its adds fail. If no pod can, no item is started. The Demand's condition Ready has the cause.
+            For 1 minute, the primary or all pods of Demand {{ $labels.namespace }}/{{ $labels.demand }} have not been
+            able to use its database. Adds fail, and no item is started. The Demand's condition Ready has the cause.
           runbook_url: docs/runbooks/database-away.md
 
       - alert: SpillwayItemsLost

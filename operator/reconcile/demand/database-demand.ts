@@ -7,7 +7,17 @@ import type { ReplicatedQueue } from "./replicated-demand.ts";
 export function databaseQueueOf(fresh: readonly SelectedPod<QueueReport>[]): ReplicatedQueue {
   const termOf = ({ report }: SelectedPod<QueueReport>): number => report?.part?.primary?.term ?? 0;
   const [primary] = fresh.filter((it) => termOf(it) > 0).sort((a, b) => termOf(b) - termOf(a));
-  return { primary, outage: databaseAway(fresh) ?? databasesDiffer(fresh), redundant: undefined };
+  const away = databaseAway(fresh);
+  // Between two terms, any pod that uses the database can take the next one.
+  const works = primary === undefined ? fresh.some(usesDatabase) : usesDatabase(primary);
+  const outage = (works ? undefined : away) ?? databasesDiffer(fresh);
+  const degraded = works && away ? ({ ...away, status: "True" } as const) : undefined;
+  return { primary, outage, degraded, redundant: undefined };
+}
+
+function usesDatabase({ report }: SelectedPod<QueueReport>): boolean {
+  const database = report?.part?.database;
+  return database !== undefined && database.problem === undefined;
 }
 
 function databaseAway(fresh: readonly SelectedPod<QueueReport>[]): ConditionValue | undefined {

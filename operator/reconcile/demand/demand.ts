@@ -243,6 +243,7 @@ function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput)
     Progressing: rolling,
     Degraded:
       sidecarsMissing(surveyed) ??
+      replicated?.degraded ??
       degradedBy(stalled, nowMs) ??
       (belowDesired ? tooFewProviders : asExpected),
   };

@@ -11,6 +11,8 @@ export interface ReplicatedQueue {
   readonly primary: SelectedPod<QueueReport> | undefined;
   /** Why nothing can be added or done. */
   readonly outage: ConditionValue | undefined;
+  /** Why some pods cannot use a queue that works. */
+  readonly degraded?: ConditionValue | undefined;
   /** Undefined if a database has the queue. */
   readonly redundant: ConditionValue | undefined;
 }

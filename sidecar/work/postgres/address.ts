@@ -18,9 +18,13 @@ export interface Address {
   readonly place: string;
 }
 
-const missing =
+const unnamed =
   "is missing. Give the pod the annotation spillway.dev/postgres-secret, which names a Secret with " +
   "the key uri. Without Kubernetes, name a file as postgres.uriFile";
+
+const absent =
+  "does not exist. In a pod, the Secret that spillway.dev/postgres-secret names is not in the " +
+  "pod's namespace, or lacks the key uri. Correct the name or the Secret";
 
 const form =
   "Write it as postgres://USER:PASSWORD@HOST:PORT/DATABASE, and percent-encode each part";
@@ -31,8 +35,9 @@ const form =
  * @throws {DatabaseError}
  */
 export function readAddress({ uriFile, caFile }: AddressFiles): Address {
+  if (uriFile === "") throw invalid(unnamed);
   const text = textOf(uriFile)?.trim();
-  if (text === undefined) throw invalid(missing);
+  if (text === undefined) throw invalid(`is missing, because ${uriFile} ${absent}`);
   const url = URL.parse(text);
   if (url === null || !/^postgres(ql)?:$/.test(url.protocol)) throw invalid(`is no URI. ${form}`);
   const [user, password, name, hostname] = decoded(url);

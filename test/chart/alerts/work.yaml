@@ -359,7 +359,52 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 2m
 
-  - name: SpillwayDatabaseAway fires after a minute, also if only one pod is affected
+  - name: SpillwayPodWithoutDatabase fires after 5 minutes, and nothing critical does
+    interval: 15s
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x60
+      - series: spillway_demand_database_up{namespace="shop",pod="web-0",demand="mails"}
+        values: 1x40
+      - series: spillway_demand_database_up{namespace="shop",pod="migrate",demand="mails"}
+        values: 0x40
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 6m
+        exp_samples:
+          - labels: >-
+              ALERTS{alertname="SpillwayPodWithoutDatabase",alertstate="firing",severity="warning",
+              namespace="shop",demand="mails"}
+            value: 1
+  - name: SpillwayPodWithoutDatabase is silent during a short migration
+    interval: 15s
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x60
+      - series: spillway_demand_database_up{namespace="shop",pod="web-0",demand="mails"}
+        values: 1x40
+      - series: spillway_demand_database_up{namespace="shop",pod="migrate",demand="mails"}
+        values: 0x40
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+
+  - name: SpillwayDatabaseAway fires when no pod has used the database for a minute
+    interval: 15s
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x60
+      - series: spillway_demand_database_up{namespace="shop",pod="web-0",demand="mails"}
+        values: 1x3 0x20
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+        exp_samples:
+          - labels: >-
+              ALERTS{alertname="SpillwayDatabaseAway",alertstate="firing",severity="critical",
+              namespace="shop",demand="mails"}
+            value: 1
+  - name: SpillwayDatabaseAway fires if only the primary is affected
     interval: 15s
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
@@ -368,6 +413,8 @@ tests:
         values: 1x24
       - series: spillway_demand_database_up{namespace="shop",pod="web-1",demand="mails"}
         values: 1x3 0x20
+      - series: spillway_demand_primary{namespace="shop",pod="web-1",demand="mails"}
+        values: 1x24
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 2m

@@ -19,8 +19,8 @@ export interface Said {
   readonly check?: string;
   /** Words of `/readyz`, of a sidecar or an operator. */
   readonly readyz?: string;
-  /** Name of an alert. */
-  readonly alert?: string;
+  /** Name of an alert, or of several that differ in severity. */
+  readonly alert?: string | readonly string[];
 }
 
 /**

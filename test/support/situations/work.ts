@@ -251,7 +251,7 @@ const attempts: readonly Situation[] = [
       condition: "Ready=False DatabaseAway",
       status: ["DATABASE_AWAY", "The address of the database is missing"],
       check: "has no database for the Demand",
-      alert: "SpillwayDatabaseAway",
+      alert: ["SpillwayDatabaseAway", "SpillwayPodWithoutDatabase"],
     },
     next: "Do what the message says. Nothing is lost.",
     reproducedBy: "pods",

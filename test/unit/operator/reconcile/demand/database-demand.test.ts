@@ -33,10 +33,24 @@ test("the counts are those of the pod with the newest term", () => {
   expect(status).toMatchObject({ ready: "Ready=True Serving", queues: 1, items: { ready: 5 } });
 });
 
-test("one pod that cannot use the database makes the Demand not ready, and is named", () => {
-  const status = statusOf(primary(4, 5), { database: { problem: "It is down.", queueId: 0 } });
+const away = { database: { problem: "It is down.", queueId: 0 } };
+
+test("the Demand is not ready if no pod can use the database, or if its primary cannot", () => {
+  const status = statusOf(away, away);
   expect(status.ready).toBe("Ready=False DatabaseAway");
-  expect(status.message).toMatch(/web-1.*It is down/);
+  expect(status.message).toMatch(/web-0.*It is down/);
+  expect(statusOf({ ...primary(4, 5), ...away }, { database }).ready).toBe(status.ready);
+});
+
+test("a pod without the database only degrades a Demand that works, and is named", () => {
+  const { ready, conditions } = statusOf(primary(4, 5), away);
+  expect(ready).toBe("Ready=True Serving");
+  expect(conditions.find(({ type }) => type === "Degraded")).toMatchObject({
+    status: "True",
+    reason: "DatabaseAway",
+    message: expect.stringMatching(/web-1.*It is down/),
+  });
+  expect(statusOf({ database }, away).ready, "between two terms").not.toContain("DatabaseAway");
 });
 
 test("pods with different databases make the Demand not ready", () => {
