@@ -46,7 +46,7 @@ export type {
   BatchSource,
   WorkItemOptions,
 } from "./work/item-options.ts";
-export type { SqlClient } from "./work/sql-add.ts";
+export type { SqlClient } from "./work/sql-clients.ts";
 export type { DemandOptions, DemandSettingsOptions, Optional } from "./work/demand-options.ts";
 export type { DemandSettings } from "../../resources/settings/index.ts";
 export type { MessageInput } from "../../sidecar/contract/message-codec.ts";

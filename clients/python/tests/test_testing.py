@@ -230,6 +230,8 @@ def test_an_add_in_a_transaction_is_recorded_without_sql(environment: Environmen
         def cursor(self) -> None:
             raise AssertionError("the connection was used")
 
+        close = cursor
+
     environment.workers.append(worker_of(MAIL, str.upper))
     ticket = mails.add_in_transaction(Unused(), "a", priority=7)
     assert [(it.request, it.options) for it in environment.added(mails)] == [("a", {"priority": 7})]

@@ -50,7 +50,8 @@ import type {
 } from "./kinds.ts";
 import { decodeOutcome, type Outcome, refusedOutcome } from "./outcome.ts";
 import { closedRefusal, type Producer, Submission } from "./producer.ts";
-import { addRow, checkSqlAdd, type SqlClient } from "./sql-add.ts";
+import { addRow, checkSqlAdd } from "./sql-add.ts";
+import type { SqlClient } from "./sql-clients.ts";
 import { IssuedTicket, type Ticket } from "./ticket.ts";
 import { startSpan } from "./tracing.ts";
 import { WaitGroup } from "./wait-group.ts";
@@ -172,7 +173,7 @@ export class Demand<Req = unknown, Res = unknown> {
    * Adds an item as a part of the program's own transaction: it runs if that commits, and never if
    * that rolls back. The Demand must have `durability: Postgres`, on the same database. The call
    * needs no sidecar. The id is unknown to `result`, `lookup` and `cancel` until the commit.
-   * @param client the connection that has begun the transaction, and not a pool.
+   * @param client the transaction of your driver or ORM. A pool is refused.
    * @throws {ItemError} for example `UNKNOWN_DEMAND` or `IDEMPOTENCY_CONFLICT`. Roll back then.
    *   The other errors of the driver are thrown as they are.
    * @throws {SdkError} `INVALID_OPTION`.

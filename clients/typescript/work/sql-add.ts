@@ -1,14 +1,8 @@
 /** Adds an item through the program's own connection to PostgreSQL. It depends on no driver. */
 import { checkOptions } from "../option-types.ts";
-import { SdkError } from "../sdk-error.ts";
 import { ItemError, type Refusal } from "./item-error.ts";
 import { itemOptionTypes, validateAdd, type WorkItemOptions } from "./item-options.ts";
-
-/** One connection, such as a `Client` or a `PoolClient` of the package `pg`. */
-export interface SqlClient {
-  /** Runs a statement whose parameters are `$1`, `$2` and so on. */
-  query(text: string, values: unknown[]): Promise<{ readonly rows: readonly unknown[] }>;
-}
+import { adapterOf, selectId, serverErrorOf, type SqlClient } from "./sql-clients.ts";
 
 /**
  * Durations count from the database's clock. Source: sidecar/work/postgres/sql/adds.sql.
@@ -41,12 +35,7 @@ const remedies: Readonly<Record<string, string>> = {
  */
 export function checkSqlAdd(client: SqlClient, json: string, options: WorkItemOptions): void {
   checkOptions("addInTransaction", options, itemOptionTypes);
-  const isPool = typeof client?.query === "function" && "totalCount" in client;
-  if (isPool || typeof client?.query !== "function") {
-    const given = isPool ? "a pool, which would commit the item by itself" : "no client";
-    const message = `addInTransaction: the first argument is ${given}. Pass the client that has begun the transaction.`;
-    throw new SdkError("INVALID_OPTION", message);
-  }
+  adapterOf(client);
   if (options.uniqueKey !== undefined && options.orderingKey !== undefined) {
     const message = "An item cannot have both uniqueKey and orderingKey. Leave out orderingKey.";
     throw new ItemError({ code: "INVALID_ARGUMENT", message });
@@ -77,8 +66,7 @@ export async function addRow(
   const named = [item.kind, item.maxAttempts, item.uniqueKey, item.ifExists];
   const values = [...given, ...named].map((it) => it ?? null);
   try {
-    const { rows } = await client.query(statement, values);
-    return String(Reflect.get(Object(rows[0]), "id"));
+    return await selectId(client, statement, values);
   } catch (cause) {
     const refusal = cause instanceof Error ? refusalOf(cause) : undefined;
     throw refusal === undefined ? cause : new ItemError(refusal, { cause });
@@ -86,9 +74,10 @@ export async function addRow(
 }
 
 function refusalOf(error: Error): Refusal | undefined {
-  const state = String(Reflect.get(error, "code"));
+  const { state, message: text } = serverErrorOf(error);
   const remedy = remedies[state];
   if (remedy !== undefined) return { code: "NOT_CONFIGURED", message: remedy };
-  const [, code, message = ""] = /^([A-Z_]+): (.*)/s.exec(error.message) ?? [];
+  // Knex puts the statement before the message.
+  const [, code, message = ""] = /(?:^| as id - )([A-Z_]+): (.*)/s.exec(text) ?? [];
   return state === "22023" && code !== undefined ? { code, message } : undefined;
 }

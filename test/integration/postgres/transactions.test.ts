@@ -38,7 +38,7 @@ const rowWithOptions = {
 const rowWithKind = { kind: "mail", max_attempts: 2, unique_key: "u", keeps_existing: true };
 
 const pythonProgram = `
-import asyncio, json, sys
+import asyncio, contextlib, json, sys
 import django, psycopg, psycopg.rows, spillway
 from django.conf import settings
 from google.protobuf.duration_pb2 import Duration
@@ -54,6 +54,12 @@ with psycopg.connect(uri, row_factory=psycopg.rows.dict_row) as connection:
     typed = spillway.Demand("mails", spillway.ProtobufContract(Duration, Duration))
     own = dict(kind="mail", max_attempts=2, unique_key="u", if_exists="keep")
     tickets.append(typed.add_in_transaction(connection, Duration(seconds=3), **own).id)
+
+with psycopg.connect(uri, autocommit=True) as connection:
+    with connection.transaction(force_rollback=True):
+        mails.add_in_transaction(connection, "rolled back")
+    with contextlib.suppress(ValueError):
+        mails.add_in_transaction(connection, "without a transaction")
 
 async def add():
     async with await psycopg.AsyncConnection.connect(uri) as connection:
@@ -112,11 +118,16 @@ skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
     ]);
   });
 
-  test("of TypeScript refuses a pool, an unknown Demand and a database without the schema", async () => {
+  test("of TypeScript refuses what has no transaction, an unknown Demand and a missing schema", async () => {
     const [pool, other] = [server.poolOf("shop"), await server.poolOf().connect()];
     const client = await pool.connect();
-    onTestFinished(() => [client, other].forEach((it) => it.release()));
+    onTestFinished(() => [client, other].forEach((it) => it.release(true)));
     const mails = new Demand("mails");
+    await expect(mails.addInTransaction(client, {})).rejects.toMatchObject({
+      code: "INVALID_OPTION",
+    });
+    // A `begin` that is still in flight counts.
+    for (const it of [client, other]) void it.query("begin");
     const codes = [
       mails.addInTransaction(pool, {}),
       mails.addInTransaction(client, "half of 😀".slice(0, -1)),

@@ -9,6 +9,7 @@ logger "spillway". `spillway.testing` runs both without a sidecar.
 from spillway._add_options import AddOptions
 from spillway._admin import ItemFilter
 from spillway._attempt import Attempt, current_attempt
+from spillway._connections import Connection
 from spillway._contract import Contract, JsonContract, ProtobufContract
 from spillway._demand import (
     AsyncDemand,
@@ -39,7 +40,6 @@ from spillway._items import (
     Outcome,
     RedriveResult,
 )
-from spillway._sql import Connection
 from spillway._worker import CapabilityDecorator, Worker
 
 __all__ = [

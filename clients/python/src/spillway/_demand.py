@@ -11,6 +11,7 @@ from typing import Any, ClassVar, Generic, Self, TypeVar, Unpack, cast
 from spillway._add_many import ManyAdds
 from spillway._add_options import AddOptions, check_add_options, encode_add, pop_traceparent
 from spillway._admin import Admin, ItemFilter, OnProgress
+from spillway._connections import Connection, select_id, select_id_async
 from spillway._contract import Contract, JsonContract, Request, Result
 from spillway._errors import SpillwayError, check_option, check_seconds, cut
 from spillway._flows import Flow, Wait, run, run_async
@@ -27,7 +28,7 @@ from spillway._items import (
     read_status,
 )
 from spillway._producer import Call, Entry, Producer, closed_error
-from spillway._sql import STATEMENT, Connection, parameters_of, raising_refusals, ticket_of
+from spillway._sql import STATEMENT, parameters_of, raising_refusals
 from spillway._stream import MAX_COMMAND_BYTES, check_connection, socket_path
 from spillway._tracing import Span, span
 from spillway.app.v1 import work_pb2 as pb
@@ -386,19 +387,19 @@ class Demand(_Demand[Request, Result]):
         commit, and `on_outcome` does not get the outcome.
 
         Args:
-            connection: One of psycopg 3, or `django.db.connection`.
+            connection: One of psycopg, `django.db.connection`, or a `Session` or a `Connection` of
+                SQLAlchemy.
             request: As for `add`.
             **options: Those of `add`.
 
         Raises:
             SpillwayError: For example `UNKNOWN_DEMAND` or `IDEMPOTENCY_CONFLICT`. Roll back then.
                 The other errors of the driver are raised as they are.
+            ValueError: The connection has no transaction, and would commit the item at once.
         """
         with self._adding_row(connection, request, options) as (parameters, traced):
             if traced.ticket is None:
-                with connection.cursor() as cursor:
-                    cursor.execute(STATEMENT, parameters)
-                    traced.ticket = ticket_of(cursor.fetchone())
+                traced.ticket = select_id(connection, STATEMENT, parameters)
         return Ticket(self, None, traced.ticket)
 
     def add_and_wait(
@@ -613,12 +614,10 @@ class AsyncDemand(_Demand[Request, Result]):
     async def add_in_transaction(
         self, connection: Connection, request: Request, **options: Unpack[AddOptions]
     ) -> AsyncTicket[Result]:
-        """Adds an item like `Demand.add_in_transaction`, on an `AsyncConnection` of psycopg 3."""
+        """Adds an item like `Demand.add_in_transaction`, with asyncpg, psycopg or SQLAlchemy."""
         with self._adding_row(connection, request, options) as (parameters, traced):
             if traced.ticket is None:
-                async with connection.cursor() as cursor:
-                    await cursor.execute(STATEMENT, parameters)
-                    traced.ticket = ticket_of(await cursor.fetchone())
+                traced.ticket = await select_id_async(connection, STATEMENT, parameters)
         return AsyncTicket(self, None, traced.ticket)
 
     async def add_and_wait(self, request: Request, **options: Unpack[AddOptions]) -> Result:

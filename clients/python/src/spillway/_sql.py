@@ -1,13 +1,14 @@
 """Adds an item through the program's own connection to PostgreSQL. It depends on no driver."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any, Protocol
+from typing import Any
 
 from google.protobuf.json_format import MessageToJson
 from google.protobuf.message import Message
 
+from spillway._connections import Connection, check_transaction, server_error_of
 from spillway._errors import SpillwayError
 from spillway.app.v1 import work_pb2 as pb
 
@@ -47,18 +48,9 @@ _REMEDIES = {
 }
 
 
-class Connection(Protocol):
-    """One connection to PostgreSQL, such as one of psycopg 3, or `django.db.connection`."""
-
-    def cursor(self) -> Any:
-        """Returns a cursor of the DB-API, whose parameters are `%s`."""
-
-
 def parameters_of(connection: Connection, demand: str, request: object, add: pb.Add) -> list[Any]:
     """Refuses what it can without a statement, because one that fails aborts the transaction."""
-    if not callable(getattr(connection, "cursor", None)):
-        kind = type(connection).__name__
-        raise TypeError(f"connection is a {kind}. Pass the connection that has the transaction")
+    check_transaction(connection)
     if add.HasField("unique_key") and add.HasField("ordering_key"):
         message = "An item cannot have both unique_key and ordering_key. Leave out ordering_key."
         raise SpillwayError("INVALID_ARGUMENT", message)
@@ -78,26 +70,16 @@ def parameters_of(connection: Connection, demand: str, request: object, add: pb.
     return [demand, text, *map(given.get, _FIELDS)]
 
 
-def ticket_of(row: Any) -> str:
-    """Reads the statement's row, whichever row factory has made it."""
-    if isinstance(row, Mapping):
-        return str(row["id"])
-    return row if isinstance(row, str) else str(row[0])
-
-
 @contextmanager
 def raising_refusals() -> Iterator[None]:
     """Turns the database's refusal into a `SpillwayError`. Other errors stay the driver's."""
     try:
         yield
     except Exception as error:
-        # Django wraps the error of the driver.
-        report = getattr(error, "diag", None) or getattr(error.__cause__, "diag", None)
-        if report is None:
-            raise
-        if remedy := _REMEDIES.get(report.sqlstate):
+        state, message = server_error_of(error)
+        if remedy := _REMEDIES.get(state):
             raise SpillwayError("NOT_CONFIGURED", remedy) from error
-        refusal = re.fullmatch(r"([A-Z_]+): (.*)", report.message_primary or "", re.DOTALL)
-        if report.sqlstate != "22023" or refusal is None:
+        refusal = re.fullmatch(r"([A-Z_]+): (.*)", message, re.DOTALL)
+        if state != "22023" or refusal is None:
             raise
         raise SpillwayError(*refusal.groups()) from error
