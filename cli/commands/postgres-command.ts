@@ -1,5 +1,6 @@
 /** `spillway postgres`: prints the SQL that a database needs. It connects to none. */
 import { type Command, InvalidArgumentError } from "commander";
+import { resourceNamePattern } from "../../resources/index.ts";
 import { dropSql, schemaSql, schemaVersion } from "../../sidecar/work/postgres/index.ts";
 import { exitCode } from "../exit-code.ts";
 import type { CommandContext } from "./command-context.ts";
@@ -14,6 +15,7 @@ interface SchemaFlags extends OwnerFlag {
   readonly from: number;
   readonly applicationRole?: readonly string[];
   readonly sidecarRole?: readonly string[];
+  readonly demand?: readonly string[];
 }
 
 export function postgresCommand(program: Command, { onDone }: CommandContext): void {
@@ -30,11 +32,11 @@ export function postgresCommand(program: Command, { onDone }: CommandContext): v
     .option("--from <version>", "the version that the database has; 0 for none", parseVersion, 0)
     .option("--application-role <role...>", "let these roles call spillway.add")
     .option("--sidecar-role <role...>", "let sidecars connect as these roles")
+    .option("--demand <name...>", "accept adds to these Demands before a sidecar has run", addName)
     .option("--owner <role>", ownerHelp)
-    .action(({ from, owner, applicationRole = [], sidecarRole = [] }: SchemaFlags) => {
-      print(
-        schemaSql({ from, owner, applicationRoles: applicationRole, sidecarRoles: sidecarRole }),
-      );
+    .action(({ from, owner, demand, applicationRole = [], sidecarRole = [] }: SchemaFlags) => {
+      const roles = { applicationRoles: applicationRole, sidecarRoles: sidecarRole };
+      print(schemaSql({ from, owner, demands: demand, ...roles }));
     });
   postgres
     .command("drop")
@@ -42,6 +44,11 @@ export function postgresCommand(program: Command, { onDone }: CommandContext): v
     .argument("<demand>", "name of the Demand")
     .option("--owner <role>", ownerHelp)
     .action((demand: string, { owner }: OwnerFlag) => print(dropSql(demand, owner)));
+}
+
+function addName(name: string, earlier: readonly string[] = []): string[] {
+  if (resourceNamePattern.test(name)) return [...earlier, name];
+  throw new InvalidArgumentError("It must be the name of a Demand. Separate names with spaces.");
 }
 
 function parseVersion(text: string): number {

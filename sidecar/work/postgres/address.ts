@@ -1,12 +1,11 @@
 /** Reads the address of a database from its files. */
 import { readFileSync } from "node:fs";
-import { isIP } from "node:net";
 import type { ClientConfig } from "pg";
 import { DatabaseError } from "./problems.ts";
 
 /** They are read for each connection, so that a new password needs no restart. */
 export interface AddressFiles {
-  /** It has `postgres://USER:PASSWORD@HOST:PORT/DATABASE`, perhaps with `sslmode` or `host`. */
+  /** It has `postgres://USER:PASSWORD@HOST:PORT/DATABASE`, perhaps with parameters. */
   readonly uriFile: string;
   /** The certificates of CAs. If it is absent or missing, those of Node are used. */
   readonly caFile?: string | undefined;
@@ -16,6 +15,8 @@ export interface Address {
   readonly config: ClientConfig;
   /** Host, port and name, for messages. */
   readonly place: string;
+  /** The driver uses channel binding if the server offers it, but cannot insist on it. */
+  readonly requiresChannelBinding: boolean;
 }
 
 const unnamed =
@@ -29,39 +30,137 @@ const absent =
 const form =
   "Write it as postgres://USER:PASSWORD@HOST:PORT/DATABASE, and percent-encode each part";
 
-/**
- * A connection is encrypted and verified unless the address says `sslmode=disable`, or the server
- * is on this machine. libpq's modes that verify less are not offered.
- * @throws {DatabaseError}
- */
+const connectTimeoutSeconds = { usual: 3, max: 10 };
+
+const sslModes = ["verify-full", "verify-ca", "require", "disable"];
+
+/** The values that we honour. Source: "Parameter Key Words" in the manual of libpq. */
+const honoured = new Map<string, readonly string[] | "text" | "number">([
+  ["host", "text"],
+  ["port", "number"],
+  ["user", "text"],
+  ["password", "text"],
+  ["dbname", "text"],
+  ["options", "text"],
+  ["application_name", "text"],
+  ["connect_timeout", "number"],
+  ["sslmode", sslModes],
+  ["sslrootcert", "text"],
+  ["sslnegotiation", ["postgres", "direct"]],
+  ["channel_binding", ["require", "prefer", "disable"]],
+  // JDBC, pg and asyncpg have this name for sslmode.
+  ["ssl", [...sslModes, "true", "false"]],
+  // These values ask for what a sidecar does anyway.
+  ["sslaccept", ["strict"]],
+  ["gssencmode", ["disable", "prefer"]],
+  ["target_session_attrs", ["any", "read-write", "primary"]],
+]);
+
+/** These configure the application's own library: its tables, its pool and its statements. */
+const ignored = [
+  /^(schema|currentSchema|search_path|serverVersion|charset|uselibpqcompat)$/,
+  /^(pool|pool_\w+|connection_limit|max_(idle_)?connection_lifetime|socket_timeout|supa)$/,
+  /^(pgbouncer|(prepared_)?statement_cache_size|prepareThreshold)$/,
+];
+
+type Parameters = ReadonlyMap<string, string>;
+
+/** @throws {DatabaseError} */
 export function readAddress({ uriFile, caFile }: AddressFiles): Address {
-  if (uriFile === "") throw invalid(unnamed);
-  const text = textOf(uriFile)?.trim();
-  if (text === undefined) throw invalid(`is missing, because ${uriFile} ${absent}`);
-  const url = URL.parse(text);
-  if (url === null || !/^postgres(ql)?:$/.test(url.protocol)) throw invalid(`is no URI. ${form}`);
-  const [user, password, name, hostname] = decoded(url);
-  const host = url.searchParams.get("host") ?? hostname?.replace(/^\[(.*)\]$/, "$1") ?? "";
-  // A password with a character that is not encoded would be shown as the host or the name.
-  if (host === "" || /[@#]/.test(url.pathname + url.search + url.hash)) {
-    throw invalid(`is malformed. ${form}`);
-  }
-  // So would a parameter that follows the wrong separator, as in `/shop&password=…`.
-  if ([host, name === "" ? user : url.pathname].some((it) => it?.includes("="))) {
+  const url = readUrl(uriFile);
+  const given = parametersOf(url);
+  const [username = "", password, name, hostname = ""] = decoded(url);
+  const host = given.get("host") ?? hostname.replace(/^\[(.*)\]$/, "$1");
+  const port = Number(given.get("port") ?? (url.port || "5432"));
+  const user = given.get("user") ?? username;
+  const database = given.get("dbname") || name || user;
+  if (host === "" || port > 65_535) throw invalid(`is malformed. ${form}`);
+  // Messages would show a parameter that follows the wrong separator, as in `/shop&password=…`.
+  if ([host, database === name ? url.pathname : database].some((it) => it.includes("="))) {
     throw invalid(`has a = in its host or in the name of its database. ${form}`);
   }
-  // The name is not shown, because it could be a part of the password.
-  if ([...url.searchParams.keys()].some((it) => it !== "sslmode" && it !== "host")) {
-    throw invalid("has a parameter other than sslmode and host. Remove it. A CA goes into ca.crt");
-  }
-  const port = Number(url.port || "5432");
-  const database = name === "" ? user : name;
-  const ssl = usesTls(url, host) && {
-    ca: textOf(caFile),
-    ...(isIP(host) === 0 && { servername: host }),
+  const { usual, max } = connectTimeoutSeconds;
+  const config = {
+    host,
+    port,
+    user,
+    database,
+    password: given.get("password") ?? password,
+    options: given.get("options"),
+    application_name: given.get("application_name") ?? "spillway",
+    // For libpq, 0 means no limit.
+    connectionTimeoutMillis:
+      1_000 * Math.min(Number(given.get("connect_timeout") ?? usual) || max, max),
+    ...tlsOf(given, host, caFile),
   };
-  const config = { host, port, user, password, database, ssl, application_name: "spillway" };
-  return { config, place: `${host}:${String(port)}/${database ?? ""}` };
+  const requiresChannelBinding = given.get("channel_binding") === "require";
+  return { config, place: `${host}:${String(port)}/${database}`, requiresChannelBinding };
+}
+
+function readUrl(file: string): URL {
+  if (file === "") throw invalid(unnamed);
+  const text = textOf(file)?.trim();
+  if (text === undefined) throw invalid(`is missing, because ${file} ${absent}`);
+  // The address of a unix socket may have a user and no host, which a URL may not.
+  const url = URL.parse(text.replace(/^jdbc:/, "").replace(/@(?=\/.*[?&]host=)/, "@localhost"));
+  if (url === null || !/^postgres(ql)?(\+\w+)?:$/.test(url.protocol)) {
+    throw invalid(`is no URI. ${form}`);
+  }
+  // A password with a character that is not encoded would be shown as another part.
+  if (/[@#]/.test(url.pathname + url.search + url.hash)) throw invalid(`is malformed. ${form}`);
+  return url;
+}
+
+/** A refusal shows no value, and no name that could be a part of a password. */
+function parametersOf({ search }: URL): Parameters {
+  const given = new Map<string, string>();
+  // For libpq, a + in a password is no space.
+  const query = search.replace(/[?&]password=[^&]*/, (it) => it.replaceAll("+", "%2B"));
+  let followsPassword = false;
+  for (const [name, value] of new URLSearchParams(query)) {
+    const values = ignored.some((it) => it.test(name)) ? "text" : honoured.get(name);
+    if (values === undefined) {
+      if (followsPassword || value === "" || !/^[\w.-]+$/.test(name)) {
+        throw invalid(`has an unknown parameter, which may be a part of the password. ${form}`);
+      }
+      throw invalid(`has the parameter ${name}, which a sidecar cannot honour. Remove it`);
+    }
+    if (values === "number" ? !/^\d+$/.test(value) : values !== "text" && !values.includes(value)) {
+      const allowed = typeof values === "string" ? "a whole number" : values.join(" or ");
+      throw invalid(`has a value of ${name} that a sidecar cannot honour. Write ${allowed}`);
+    }
+    followsPassword ||= /password/i.test(name + value);
+    given.set(name, value);
+  }
+  return given;
+}
+
+/**
+ * A connection is encrypted and verified unless the address says `sslmode=disable`, or the server
+ * is on this machine. Unlike in libpq, `require` verifies too, or a stranger could pose as the
+ * server.
+ */
+function tlsOf(given: Parameters, host: string, caFile: string | undefined): ClientConfig {
+  const binding = given.get("channel_binding") ?? "disable";
+  const isLocal = /^(\/|localhost$|127\.[\d.]+$|::1$)/.test(host);
+  const asksForTls = binding === "require" || [...given.keys()].some((it) => it.startsWith("ssl"));
+  const usualMode = isLocal && !asksForTls ? "disable" : "verify-full";
+  const mode = given.get("sslmode") ?? given.get("ssl") ?? usualMode;
+  if (mode === "disable" || mode === "false") return { ssl: false };
+  const ca = textOf(caFile) || undefined;
+  const giveCa = "Give the certificate of the server's CA as ca.crt, or as postgres.caFile";
+  // Anybody can get a certificate for some name from a public CA.
+  if (ca === undefined && mode === "verify-ca") {
+    throw invalid(`has sslmode=verify-ca, but there is no CA. ${giveCa}`);
+  }
+  if (ca === undefined && (given.get("sslrootcert") ?? "system") !== "system") {
+    throw invalid(`names a file in sslrootcert, which a sidecar does not read. ${giveCa}`);
+  }
+  return {
+    ssl: { ca, ...(mode === "verify-ca" && { checkServerIdentity: () => undefined }) },
+    sslnegotiation: given.get("sslnegotiation") === "direct" ? "direct" : "postgres",
+    enableChannelBinding: binding !== "disable",
+  };
 }
 
 function decoded({ username, password, pathname, hostname }: URL): string[] {
@@ -70,13 +169,6 @@ function decoded({ username, password, pathname, hostname }: URL): string[] {
   } catch {
     throw invalid(`is malformed. ${form}`);
   }
-}
-
-function usesTls({ searchParams }: URL, host: string): boolean {
-  const mode = searchParams.get("sslmode");
-  if (mode === null) return !/^(\/|localhost$|127\.[\d.]+$|::1$)/.test(host);
-  if (["disable", "require", "verify-ca", "verify-full"].includes(mode)) return mode !== "disable";
-  throw invalid("has an sslmode that may fall back to no encryption. Write verify-full or disable");
 }
 
 function textOf(file: string | undefined): string | undefined {

@@ -4,7 +4,7 @@ import type { Timers } from "../../../runtime/index.ts";
 import { type AddressFiles, readAddress } from "./address.ts";
 import { DatabaseError, databaseErrorOf } from "./problems.ts";
 
-const connectTimeoutMs = 3_000;
+const cancelTimeoutMs = 3_000;
 const idleTimeoutMs = 30_000;
 
 /** Ids and times fit into a number. */
@@ -62,6 +62,11 @@ export class Connection {
     if (place !== this.#place) this.#disconnect();
   }
 
+  /** Disconnects after the statements that wait, so that later ones get new default settings. */
+  renew(): void {
+    this.#last = this.#last.then(() => this.#disconnect());
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#disconnect();
@@ -87,17 +92,14 @@ export class Connection {
   }
 
   async #connect(): Promise<Client> {
-    const { config, place } = readAddress(this.#files);
+    const { config, place, requiresChannelBinding } = readAddress(this.#files);
     this.#place = place;
     this.#onDial(place);
     // A sidecar without such a Demand never loads the driver.
     const { default: pg } = await import("pg");
     if (this.#isClosed) throw new DatabaseError("AWAY", "The sidecar is shutting down.");
-    const client = new pg.Client({
-      ...config,
-      connectionTimeoutMillis: connectTimeoutMs,
-      query_timeout: this.#timeoutMs,
-    });
+    const client = new pg.Client({ ...config, query_timeout: this.#timeoutMs });
+    if (requiresChannelBinding) requireChannelBinding(client, place);
     client.setTypeParser(bigintType, Number);
     client.on("error", () => {
       if (this.#client === client) this.#disconnect();
@@ -118,6 +120,28 @@ export class Connection {
 }
 
 /**
+ * Refuses a server that asks for the password in another way, or does not ask. These listeners run
+ * before those of the driver, so no password is sent. The driver verifies the server's proof.
+ */
+function requireChannelBinding({ connection }: Client, place: string): void {
+  const refuse = (): void => {
+    const message =
+      `The database ${place} does not offer the channel binding that its address requires. ` +
+      "Let it use TLS and scram-sha-256, or remove channel_binding from the address.";
+    connection.emit("error", new DatabaseError("SET_UP", message));
+    connection.stream.destroy();
+  };
+  connection
+    .on("authenticationCleartextPassword", refuse)
+    .on("authenticationMD5Password", refuse)
+    .on("authenticationSASL", ({ mechanisms }: { readonly mechanisms: readonly string[] }) => {
+      if (!mechanisms.includes("SCRAM-SHA-256-PLUS")) refuse();
+    })
+    .on("readyForQuery", refuse)
+    .on("authenticationSASLFinal", () => connection.off("readyForQuery", refuse));
+}
+
+/**
  * A server that waits for a lock or a replica does not notice that its client has gone, so each
  * timeout would use up one of its connections. Source: "CancelRequest" in PostgreSQL's protocol.
  */
@@ -127,6 +151,6 @@ function cancel(client: Client): void {
   const own = ["processID", "secretKey"].map((name) => Number(Reflect.get(client, name)));
   for (const [at, value] of [16, 80_877_102, ...own].entries()) message.writeInt32BE(value, 4 * at);
   const socket = host.startsWith("/") ? connect(`${host}/.s.PGSQL.${port}`) : connect(port, host);
-  socket.on("error", () => undefined).setTimeout(connectTimeoutMs, () => socket.destroy());
+  socket.on("error", () => undefined).setTimeout(cancelTimeoutMs, () => socket.destroy());
   socket.unref().resume().write(message);
 }

@@ -79,7 +79,11 @@ export class Database {
         pg_catalog.current_setting('transaction_isolation') as isolation, spillway.version()`,
     );
     const problem = server && serverProblem(server);
-    if (problem !== undefined) throw this.#setUp(problem);
+    if (problem !== undefined) {
+      // A remedy with `alter role` has no effect on open connections.
+      for (const it of this.#all) it.renew();
+      throw this.#setUp(problem);
+    }
     const [row] = await this.rows.query<{ id: number; owner: string; queue_id: number }>(
       "select * from spillway.register($1, $2, $3)",
       [demand, this.#owner, deadlineMs],

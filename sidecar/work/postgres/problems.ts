@@ -11,6 +11,12 @@ const certificateCodes = /CERT|SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/;
 /** Source: appendix A of PostgreSQL's manual. */
 const bySqlState: readonly (readonly [RegExp, DatabaseError["code"], string])[] = [
   [/^SW001$/, "FENCED", "has ended the term"],
+  [
+    /^SW003$/,
+    "SET_UP",
+    "has ids that are ahead of their sequence, as after logical replication. Run `select " +
+      "setval('spillway.ids', max(greatest(id, position))) from spillway.items` as the schema's owner",
+  ],
   [/^(55P03|40P01)$/, "BUSY", "has not granted a lock in time. Look for a long transaction"],
   [/^28P01$/, "SET_UP", "refuses the password. Correct it in the address"],
   [
@@ -49,7 +55,9 @@ export function databaseErrorOf(error: unknown, place: string): DatabaseError {
   const known = bySqlState.find(([pattern]) => pattern.test(code));
   if (known !== undefined) return about(known[1], known[2]);
   if (certificateCodes.test(code)) {
-    const remedy = "Give the certificate of its CA as ca.crt, and use the name that it certifies";
+    const remedy = code.includes("ALTNAME")
+      ? "Use the name that it certifies, or write sslmode=verify-ca if its CA signs only your servers"
+      : "Give the certificate of its CA as ca.crt";
     return about("SET_UP", `has a certificate that cannot be verified (${code}). ${remedy}`);
   }
   if (message.includes("does not support SSL")) {

@@ -5,7 +5,7 @@
  * owns the database, so it can put its own functions, operators and types before those of
  * `pg_catalog`, and they would run with the rights of the caller (CVE-2018-1058).
  *
- * - The SQL of this file sets the path for its transaction. Tables, views and functions in the
+ * - The SQL of this file sets the path while it runs. Tables, views and functions in the
  *   language `sql` bind their names at that time.
  * - PL/pgSQL binds names when it runs, so sql/settings.sql gives a path to each such function that
  *   is called from outside.
@@ -39,49 +39,59 @@ export interface SchemaOptions {
   /** The roles that may call `spillway.add`, and those of the sidecars. The owner needs neither. */
   readonly applicationRoles: readonly string[];
   readonly sidecarRoles: readonly string[];
+  /** `spillway.add` accepts these Demands before a sidecar has registered them. */
+  readonly demands?: readonly string[] | undefined;
   /** A role that is trusted to own the schema, although it lacks the rights of who runs the SQL. */
   readonly owner?: string | undefined;
 }
 
-/** One transaction that brings a database to `schemaVersion`. */
-export function schemaSql({ from, applicationRoles, sidecarRoles, owner }: SchemaOptions): string {
+/** One statement that brings a database to `schemaVersion`. */
+export function schemaSql(options: SchemaOptions): string {
+  const { from, applicationRoles, sidecarRoles, demands = [], owner } = options;
+  // Older releases of PL/pgSQL cannot parse `begin atomic`, so each file is a string.
+  const execute = (file: string) => `execute ${dollarQuoted(read(file), "file")};\n`;
   const grant = (what: string) => (role: string) =>
     `grant usage on schema spillway to ${identifier(role)};\n` +
     `grant execute on ${what} to ${identifier(role)};\n`;
-  return transaction(owner, [
-    ...(from === 0 ? files.map(read) : []),
+  return block(owner, [
+    ...(from === 0 ? ["create schema spillway;\n", ...files.map(execute)] : []),
     ...applicationRoles.map(grant("function spillway.add")),
     ...sidecarRoles.map(grant("all functions in schema spillway")),
+    ...demands.map((name) => `perform spillway.register(${literal(name)}, null, null);\n`),
   ]);
 }
 
-/** One transaction that deletes a Demand with all its rows. Its other tables follow by cascade. */
+/** One statement that deletes a Demand with all its rows. Its other tables follow by cascade. */
 export function dropSql(demand: string, owner?: string): string {
   const name = literal(demand);
-  return transaction(owner, [
+  return block(owner, [
     `delete from spillway.items where demand = (select id from spillway.demands where name = ${name});\n`,
     `delete from spillway.demands where name = ${name};\n`,
   ]);
 }
 
-function transaction(owner: string | undefined, statements: readonly string[]): string {
-  return [
-    "begin;\n",
-    copySetting("search_path", "spillway.former_path"),
+/**
+ * A single statement is atomic both in psql and within the transaction of a migration, so nothing
+ * can run without the path, or after the check of the owner has failed. It must contain no `?` and
+ * no `:name`, which Knex and SQLAlchemy take for parameters even within strings.
+ */
+function block(owner: string | undefined, statements: readonly string[]): string {
+  const body = [
+    "declare former_path pg_catalog.text := pg_catalog.current_setting('search_path');\n",
+    "begin\n",
     "set local search_path = pg_catalog, pg_temp;\n",
     `set local spillway.owner = ${literal(owner ?? "")};\n`,
     read("owner"),
     ...statements,
     // A tool for migrations may go on in the same transaction.
-    copySetting("spillway.former_path", "search_path"),
-    "commit;\n",
-  ].join("");
+    "perform set_config('search_path', former_path, true);\n",
+    "end\n",
+  ];
+  return `do ${dollarQuoted(body.join(""), "spillway")};\n`;
 }
 
-/** The copy lasts until the transaction ends. A `select` would make psql print it. */
-function copySetting(from: string, to: string): string {
-  const value = `pg_catalog.current_setting('${from}')`;
-  return `do $$ begin perform pg_catalog.set_config('${to}', ${value}, true); end $$;\n`;
+function dollarQuoted(text: string, tag: string): string {
+  return text.includes(`$${tag}$`) ? dollarQuoted(text, `${tag}_`) : `$${tag}$\n${text}$${tag}$`;
 }
 
 function read(name: string): string {

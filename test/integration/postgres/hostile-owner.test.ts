@@ -46,7 +46,10 @@ skipUnless(hasPostgres(), needsPostgres)("the owner of a database", () => {
   test("gets no planted name into the schema, its grants, a drop, or spillway up", async () => {
     await server.run("planted", "drop schema spillway cascade");
     await up("planted");
-    await server.run("planted", schemaSql({ ...roles, from: 1 }) + dropSql("mails"));
+    await server.run(
+      "planted",
+      schemaSql({ ...roles, from: 1, demands: ["a"] }) + dropSql("mails"),
+    );
     const { rows } = await server.poolOf("planted").query(
       `select own.identity from pg_depend, pg_identify_object(classid, objid, 0) own,
         pg_identify_object(refclassid, refobjid, 0) used
@@ -99,7 +102,7 @@ skipUnless(hasPostgres(), needsPostgres)("the owner of a database", () => {
 
   test("finds its own tables again after our SQL, within the same migration", async () => {
     await server.run("postgres", "create database migrated owner shop");
-    const ours = schemaSql({ ...roles, from: 0 }).replaceAll(/^(begin|commit);$/gm, "");
+    const ours = schemaSql({ ...roles, from: 0 });
     const migration = `create schema own; set search_path = own; create table versions ();
       ${ours} select from versions`;
     await expect(server.run("migrated", migration, "shop")).resolves.toBeUndefined();

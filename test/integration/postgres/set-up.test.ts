@@ -1,6 +1,9 @@
 /** What a sidecar says of a database that is set up wrongly, and what `spillway.add` refuses. */
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
+import { rootCertificates } from "node:tls";
 import pg from "pg";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { realTimers } from "../../../runtime/index.ts";
@@ -18,6 +21,8 @@ import {
 import { runCli } from "../../support/running-folder.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
+
+const noRoles = { applicationRoles: [], sidecarRoles: [] };
 
 let server: PostgresServer;
 let certificate: string;
@@ -67,6 +72,87 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     expect(await register(uri.replace("verify-full", "prefer"))).toContain("verify-full");
   });
 
+  test("may have another name with verify-ca, but needs the given CA", async () => {
+    const uri = `${server.uriOf("shop").replace("127.0.0.1", "localhost")}?sslmode=verify-ca`;
+    expect(await register(uri, { ca: certificate })).toBe("ok");
+    expect(await register(uri, { ca: String(rootCertificates[0]) })).toContain("SELF_SIGNED");
+    expect(await register(uri)).toContain("there is no CA");
+  });
+
+  test("is reached at the addresses that hosts and ORMs hand out", async () => {
+    const [uri, { port }] = [server.uriOf("shop"), server];
+    const addresses = [
+      `${uri}?sslmode=require&channel_binding=require`,
+      `${uri}?sslmode=verify-full&sslrootcert=./global-bundle.pem&connect_timeout=0`,
+      `${uri}?schema=public&pgbouncer=true&connection_limit=1&application_name=shop`,
+      `${uri.replace("postgres:", "postgresql+asyncpg:")}?ssl=require`,
+      `jdbc:postgresql://127.0.0.1:${port}/shop?user=sidecars&password=${postgresPassword}`,
+      `postgres://sidecars:${postgresPassword}@/shop?host=127.0.0.1&port=${port}`,
+    ];
+    for (const it of addresses) expect(await register(it, { ca: certificate }), it).toBe("ok");
+  });
+
+  test.each([
+    ["a clear password", "R\0\0\0\x08\0\0\0\x03"],
+    ["MD5", "R\0\0\0\x0c\0\0\0\x05salt"],
+    ["plain SCRAM", "R\0\0\0\x17\0\0\0\x0aSCRAM-SHA-256\0\0"],
+    ["nothing", "R\0\0\0\x08\0\0\0\0Z\0\0\0\x05I"],
+  ])("that asks for %s is sent nothing if channel binding is required", async (_name, request) => {
+    const port = await reservePort();
+    const impostor = createServer().listen(port, "127.0.0.1");
+    onTestFinished(() => void impostor.close());
+    const uri = server.uriOf().replace(String(server.port), String(port));
+    const said = register(`${uri}?sslmode=disable&channel_binding=require`);
+    const [socket] = await once(impostor, "connection");
+    await once(socket, "data");
+    socket.write(request);
+    expect(await socket.toArray()).toEqual([]);
+    expect(await said).toContain("channel_binding");
+  });
+
+  test("with a stricter isolation is usable as soon as that has been changed", async () => {
+    const name = await server.createDatabase();
+    const setting = "default_transaction_isolation";
+    await server.run(name, `alter database ${name} set ${setting} = serializable`);
+    const uriFile = server.writeFile("db.uri", server.uriOf(name));
+    const database = new Database({ uriFile }, "shop", realTimers);
+    onTestFinished(() => database.close());
+    await database.adds.query("select");
+    await expect(database.register("mails", undefined)).rejects.toMatchObject({ code: "SET_UP" });
+    await server.run(name, `alter database ${name} reset ${setting}`);
+    await database.register("mails", undefined);
+    expect(await database.adds.query(`show ${setting}`)).toEqual([{ [setting]: "read committed" }]);
+  });
+
+  test("whose sequence is behind its rows is refused until the remedy has run", async () => {
+    const name = await server.createDatabase();
+    await register(server.uriOf(name));
+    const reset = "setval(pg_get_serial_sequence('spillway.items', 'id'), 1, false)";
+    await server.run(name, `select spillway.add('mails', '{}'); select ${reset}`);
+    const [, remedy = ""] = (await register(server.uriOf(name))).split("`");
+    expect(remedy).toContain("setval");
+    await server.run(name, remedy);
+    expect(await register(server.uriOf(name))).toBe("ok");
+  });
+
+  test("gets the schema as a part of a migration's transaction", async () => {
+    const schema = schemaSql({ ...noRoles, from: 0, owner: "$spillway$" });
+    const parameters = /.*(\?|(?<![:\w]):\w).*/g;
+    expect(schema.match(parameters), "Knex or SQLAlchemy would see parameters").toBeNull();
+    await server.run("postgres", `begin; ${schema} select spillway.version(); rollback`);
+    const { rows } = await server.poolOf().query("select to_regnamespace('spillway') as schema");
+    expect(rows).toEqual([{ schema: null }]);
+  });
+
+  test("takes adds before any sidecar has run, and the first one owns the Demand", async () => {
+    const name = await server.createDatabase();
+    const sql = schemaSql({ ...noRoles, from: 1, demands: ["mails"] });
+    await server.run(name, `${sql} select spillway.add('mails', '{}')`);
+    expect(await register(server.uriOf(name))).toBe("ok");
+    await server.run(name, sql);
+    expect(await register(server.uriOf(name), { owner: "staging" })).toContain("of shop");
+  });
+
   test("with a wrong address, password, grant or schema is refused with the remedy", async () => {
     const uri = server.uriOf("shop");
     const newer = await server.createDatabase();
@@ -83,7 +169,14 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
       [`postgres://app;password=${postgresPassword}@127.0.0.1:${server.port}`]: "percent-encode",
       [server.uriOf("a%3Db")]: "has no database of this name",
       [`host=localhost password=${postgresPassword}`]: "postgres://USER",
-      [`${uri}?sslrootcert=ca.pem`]: "other than sslmode and host",
+      [`${uri}?sslrootcert=ca.pem`]: "sslrootcert",
+      [`${uri}?sslcert=client.pem`]: "sslcert",
+      [`${uri}?connect_timeout=${postgresPassword}`]: "connect_timeout",
+      [`${uri}?target_session_attrs=standby`]: "target_session_attrs",
+      [`${uri}?password=a&${postgresPassword}=b`]: "percent-encode",
+      [`${uri}?password:${postgresPassword}=`]: "percent-encode",
+      [`${uri}?dbname=shop;password=${postgresPassword}`]: "percent-encode",
+      [`${uri}?options=-c%20default_transaction_isolation%3Dserializable`]: "as serializable",
       [server.uriOf("missing")]: "has no database of this name",
       [server.uriOf("postgres")]: "spillway postgres schema | psql",
       [server.uriOf("shop", "app")]: "--sidecar-role",

@@ -93,7 +93,8 @@ begin
   item.request := convert_to(request::text, 'UTF8');
   if target.id is null then
     perform spillway.refuse('UNKNOWN_DEMAND', format('No sidecar has registered the Demand %L in '
-      'this database. Check its name, and that a pod of it runs with durability Postgres.', demand));
+      'this database. Check its name, and that a pod of it runs with durability Postgres. '
+      'Without a sidecar, run `spillway postgres schema --from 1 --demand NAME | psql`.', demand));
   elsif request is null then
     perform spillway.refuse('INVALID_PAYLOAD', 'The request is null. Pass JSON, such as ''{}''.');
   elsif octet_length(item.request) > 16646144 then

@@ -55,7 +55,7 @@ end $$;
 create function spillway.find(d int, filter jsonb, states spillway.state[], named bigint[],
   low bigint, high bigint, most int) returns jsonb language plpgsql as $$
 declare
-  direction text := case when filter ? 'isDescending' then 'desc' else 'asc' end;
+  direction text := case when jsonb_exists(filter, 'isDescending') then 'desc' else 'asc' end;
   of_batch text := '(select id + 0 as rank, * from spillway.items
     where demand = $1 and batch = $8 and state %1$s ''done'' and ''done'' %2$s any ($2)
       and id + 0 > $4 and id + 0 <= $5 order by id + 0 %3$s limit 100000)';
@@ -76,7 +76,7 @@ begin
   end if;
   named := coalesce(named, spillway.keyed_rows(d, states, filter),
     spillway.rare_rows(d, states, filter ->> 'kind'));
-  if named is null and filter ? 'batch' then
+  if named is null and jsonb_exists(filter, 'batch') then
     source := format(of_batch, '<', '>', direction) || ' union all ' ||
       format(of_batch, '>=', '<=', direction);
   end if;
@@ -107,6 +107,6 @@ begin
     filter ->> 'fairnessKey', filter ->> 'key', filter ->> 'code',
     now() - spillway.ms(nullif((filter ->> 'olderThanMs')::float8, 0)),
     filter ->> 'idempotencyKey', filter ->> 'uniqueKey', filter ->> 'orderingKey',
-    filter ? 'isRetry', filter ? 'isCount';
+    jsonb_exists(filter, 'isRetry'), jsonb_exists(filter, 'isCount');
   return result;
 end $$;

@@ -14,7 +14,8 @@ begin
   end loop;
   -- The statistics of a queue are always stale, so the planner is left only the intended plans.
   foreach name in array array['add', 'add_all', 'start_rows', 'load', 'fetch', 'write', 'survey',
-    'sweep', 'count_labels', 'find', 'call_batch', 'cancel_batch', 'row_before', 'key_rows']
+    'sweep', 'count_labels', 'find', 'call_batch', 'cancel_batch', 'row_before', 'key_rows',
+    'register']
   loop
     execute format('alter function spillway.%I set enable_seqscan = off
       set enable_bitmapscan = off set enable_sort = off set enable_hashjoin = off

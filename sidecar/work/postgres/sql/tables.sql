@@ -1,5 +1,4 @@
 -- Spillway's queues. Only the function spillway.add is public: the rest may change in any release.
-create schema spillway;
 
 -- The open states come first. A `dropped` row has only its keys left. An add with a unique key is
 -- `unmerged` at first. Then it becomes an item, or is `merged` into one.
@@ -12,7 +11,7 @@ create sequence spillway.ids;
 create table spillway.demands (
   id int primary key default floor(random() * 2147483647),
   name text not null unique,
-  owner text not null,
+  owner text, -- null until a sidecar registers it
   queue_id bigint not null,
   default_deadline interval
 );
@@ -100,6 +99,9 @@ create table spillway.items (
   vacuum_index_cleanup = on,
   vacuum_truncate = off
 );
+
+-- Tools that repair sequences after logical replication find them by their columns.
+alter sequence spillway.ids owned by spillway.items.id;
 
 create index by_lane on spillway.items (demand, priority, fairness_key, ready_at, id)
   where state = 'ready';

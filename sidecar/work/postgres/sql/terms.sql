@@ -20,18 +20,23 @@ begin atomic
   where current_setting('synchronous_commit') = 'off';
 end;
 
--- The first caller becomes the owner of the Demand. Returns its row, whoever owns it.
+-- The first caller that is not null becomes the Demand's owner. Returns its row, whoever owns it.
 create function spillway.register(demand text, caller text, deadline_ms float8)
 returns spillway.demands language plpgsql as $$
 declare
   known spillway.demands;
 begin
   perform spillway.commit_durably();
+  -- New rows with lower ids would overtake their ordering keys, and lists would miss the old rows.
+  perform from spillway.items
+    where id > (select last_value - (not is_called)::int from spillway.ids) order by id limit 1;
+  if found then raise 'the sequence spillway.ids is behind its rows' using errcode = 'SW003'; end if;
   insert into spillway.demands (name, owner, queue_id)
     select demand, caller, spillway.to_us(clock_timestamp()) / 1000
     where not exists (select from spillway.demands where name = demand)
     on conflict do nothing returning * into known;
   if found then insert into spillway.terms values (known.id); end if;
+  update spillway.demands set owner = caller where name = demand and owner is null;
   update spillway.demands set default_deadline = spillway.ms(deadline_ms)
     where name = demand and owner = caller
       and default_deadline is distinct from spillway.ms(deadline_ms);
