@@ -18,6 +18,7 @@ jobs:
           - browser
           - chart
           - cluster
+          - drivers
           - frameworks
           - newsletter
           - pages

@@ -31,6 +31,7 @@ const simulate = (name: string, seeds: number) =>
 export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   breaks: files("breaks"),
   browser: files("browser"),
+  drivers: files("drivers"),
   pages: files("pages"),
   release: [getKubernetes, ...files("release")],
   sessions: files("sessions"),

@@ -49,27 +49,6 @@ const reliefProgram = `
 const { SessionPressureRelief } = require("spillway/relief");
 new SessionPressureRelief(process.argv[2]).run();`;
 
-/** A user of Prisma has these files beside the program of docs/jobs/postgres.md. */
-const prismaFiles = {
-  "schema.prisma": `generator client {
-  provider = "prisma-client"
-  output = "generated"
-  importFileExtension = "ts"
-}
-datasource db {
-  provider = "postgresql"
-}`,
-  "prisma.ts": `import { PrismaPg } from "@prisma/adapter-pg";
-import { PrismaClient } from "./generated/client.ts";
-const adapter = new PrismaPg({ connectionString: process.env.DATABASE_URL });
-export const prisma = new PrismaClient({ adapter });`,
-};
-
-const djangoSettings = `import os, psycopg.conninfo
-url = psycopg.conninfo.conninfo_to_dict(os.environ["DATABASE_URL"])
-DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": url.pop("dbname")}}
-DATABASES["default"] |= {name.upper(): value for name, value in url.items()}`;
-
 skipUnless(isRoot(), "needs root, to become another user")("the files of a dry run", () => {
   const machine = mkdtempSync(join(tmpdir(), "sw-release-"));
   const [release, home] = [join(machine, "release"), join(machine, "home")];
@@ -127,26 +106,17 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     await runIn(user, installStep("docs/jobs/postgres.md"));
     await followPage("docs/jobs/postgres.md", user, "In a cluster");
 
-    for (const [name, text] of Object.entries({ ...prismaFiles, "settings.py": djangoSettings })) {
-      writeFileSync(join(user.folder, name), text);
-    }
-    const prisma = ["prisma", "@prisma/client", "@prisma/adapter-pg"].map((it) => `${it}@7`);
-    const python = "Django==5.2.20 psycopg==3.3.11 SQLAlchemy==2.1.10";
     const steps = [
-      `python3 -m venv .venv && pip install ${python} $RELEASE/${releaseFiles.wheel}`,
-      "python order.py && python sqlalchemy_order.py",
-      "DJANGO_SETTINGS_MODULE=settings python django_order.py",
+      `python3 -m venv .venv && pip install psycopg==3.3.11 $RELEASE/${releaseFiles.wheel}`,
+      "python order.py",
       'psql "$DATABASE_URL" -v ON_ERROR_STOP=1 -f order.sql',
-      // The engine for migrations is not in the registry, and `generate` does not run it.
-      `npm install --ignore-scripts ${prisma.join(" ")}`,
-      "PRISMA_SCHEMA_ENGINE_BINARY=/bin/true npx --no prisma generate && node prisma-order.ts",
     ];
     for (const step of steps) await runIn(user, step);
     const { rows } = await server.poolOf().query(
       `select left(convert_from(request, 'UTF8')::json ->> 'to', 3) as name
         from spillway.items where state = 'ready' order by name`,
     );
-    expect(rows.map(({ name }) => name)).toEqual(["cle", "dan", "eve", "fay", "gus"]);
+    expect(rows.map(({ name }) => name)).toEqual(["cle", "fay"]);
   });
 
   test("let the user build the image of docs/operations/install.md", { timeout }, async () => {

@@ -10,22 +10,26 @@ import { runIn } from "../../support/page-reader.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 
-const page = readFileSync(join(top, "docs/clients/frameworks.md"), "utf8");
+const frameworksPage = "docs/clients/frameworks.md";
+
+/** @returns the file of this name that a page shows. */
+export function fileOf(path: string, name: string): string {
+  const page = readFileSync(join(top, path), "utf8");
+  const lines = page.split("\n");
+  const block = blocksOf(page).find(({ line }) => lines[line - 3]?.endsWith(`\`${name}\`:`));
+  expect(block, `${path} has ${name}`).toBeDefined();
+  return block?.text ?? "";
+}
 
 /** @returns the files of docs/clients/frameworks.md that have these names. */
 export function filesOfPage(...names: string[]): Record<string, string> {
-  const lines = page.split("\n");
-  const files = names.map((name) => {
-    const block = blocksOf(page).find(({ line }) => lines[line - 3]?.endsWith(`\`${name}\`:`));
-    expect(block, `the page has ${name}`).toBeDefined();
-    return [name, block?.text];
-  });
-  return Object.fromEntries(files);
+  return Object.fromEntries(names.map((name) => [name, fileOf(frameworksPage, name)]));
 }
 
-/** @returns the command of docs/clients/frameworks.md that begins with these words. */
-export function commandOfPage(start: string): string {
-  return blocksOf(page).find(({ text }) => text.startsWith(start))?.text ?? "false";
+/** @returns the command of a page that begins with these words. */
+export function commandOfPage(start: string, path = frameworksPage): string {
+  const blocks = blocksOf(readFileSync(join(top, path), "utf8"));
+  return blocks.find(({ text }) => text.startsWith(start))?.text ?? "false";
 }
 
 /** A folder with installed packages. */
