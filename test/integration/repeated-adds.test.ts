@@ -57,7 +57,7 @@ async function starter() {
 function addAll({ service }: RunningNode, count: number, isRepeat: boolean): Promise<string[]> {
   const adds = Array.from({ length: count }, async (_, index) => {
     const origin = { producerId: "program", number: index + 1, confirmedThrough: 0, isRepeat };
-    const added = await service.work.add("echo", new Uint8Array(), { origin });
+    const added = await service.work.add("echo", new Uint8Array(), {}, { origin });
     if (!added.ok) throw new Error(added.refusal.detail);
     return added.value.ticket;
   });

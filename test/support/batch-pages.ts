@@ -1,14 +1,11 @@
 /** Makes the calls of a parent at a `DemandRig`. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import {
-  type AddSchema,
-  type Batch,
-  BatchCallSchema,
-} from "../../proto/gen/spillway/app/v1/work_pb.ts";
+import { type Batch, BatchCallSchema } from "../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { WorkRefusal } from "../../sidecar/work/core/refusal.ts";
 import type { DemandRig } from "./demand-rig.ts";
+import { type AddOptions, optionsMessage } from "../../sidecar/work/core/add-options.ts";
 
-export type Child = MessageInitShape<typeof AddSchema>;
+export type Child = AddOptions & { readonly request?: Uint8Array };
 
 /** @returns the batch, or the refusal. */
 export function callBatch(
@@ -31,6 +28,10 @@ export function addPage(
   children: number | readonly Child[],
   page: { readonly number?: number; readonly next?: string; readonly fence?: number } = {},
 ): ReturnType<typeof callBatch> {
-  const items = typeof children === "number" ? Array<Child>(children).fill({}) : [...children];
+  const all = typeof children === "number" ? Array<Child>(children).fill({}) : children;
+  const items = all.map(({ request, ...options }) => ({
+    request,
+    options: optionsMessage(options),
+  }));
   return callBatch(rig, { id, page: { ...page, items } });
 }

@@ -14,7 +14,6 @@ import {
 } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { ItemFilter } from "../../sidecar/work/items/item-filter.ts";
 import type {
-  AddOptions,
   Bulk,
   BulkSlice,
   DemandEffect,
@@ -29,6 +28,7 @@ import type { Calendar, ContractComparer, PayloadCheck } from "../../sidecar/wor
 import { Tickets } from "../../sidecar/work/core/ticket.ts";
 import type { WorkContract } from "../../sidecar/contract/work-contract.ts";
 import { queueOptions, type PartialDemandOptions } from "./engine-options.ts";
+import { splitAdd, type TestAdd } from "./split-add.ts";
 
 /** The contract that both sides have unless a test says otherwise. */
 export const rigContract: WorkContract = {
@@ -142,15 +142,16 @@ export class DemandRig {
 
   /** Adds an item. @returns the reply, or undefined while the add waits for capacity. */
   tryAdd(
-    options: AddOptions = {},
+    options: TestAdd = {},
     request: Uint8Array = new Uint8Array([1]),
   ): DemandReply | undefined {
     this.#call += 1;
-    return replyIn(this.handle({ type: "add", call: this.#call, request, options }), this.#call);
+    const effects = this.handle({ type: "add", call: this.#call, request, ...splitAdd(options) });
+    return replyIn(effects, this.#call);
   }
 
   /** Adds an item that must be accepted. @returns its sequence. */
-  add(options: AddOptions = {}, request?: Uint8Array): number {
+  add(options: TestAdd = {}, request?: Uint8Array): number {
     const reply = this.tryAdd(options, request);
     if (reply?.kind !== "added") throw new Error(`not added: ${JSON.stringify(reply)}`);
     return reply.sequence;

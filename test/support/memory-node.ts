@@ -10,6 +10,7 @@ import type { Result, ProblemCode, Refusal } from "../../sidecar/refusals/refusa
 import type { PeerView } from "../../sidecar/peers/peer-view.ts";
 import type {
   AddOptions,
+  LocalCaller,
   NotReadyReason,
   CapabilityView,
   Bulk,
@@ -40,7 +41,7 @@ interface Item {
   readonly ticket: string;
   readonly sequence: number;
   readonly request: Uint8Array;
-  readonly options: AddOptions;
+  readonly options: AddOptions & LocalCaller;
   state: ItemState;
   acquired: number;
   failed: number;
@@ -150,10 +151,10 @@ export class MemoryNode implements NodeService, WorkService {
     demand: string,
     request: Uint8Array,
     options: AddOptions,
-    signal?: AbortSignal,
+    { signal, ...caller }: LocalCaller = {},
   ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
     if (demand !== this.#options.demand) return refuse("UNKNOWN_DEMAND");
-    const origin = options.origin && `${options.origin.producerId}/${options.origin.number}`;
+    const origin = caller.origin && `${caller.origin.producerId}/${caller.origin.number}`;
     const known = this.#byKey.get(options.idempotencyKey ?? origin ?? "");
     if (known !== undefined) {
       return Buffer.compare(known.request, request) === 0
@@ -172,7 +173,7 @@ export class MemoryNode implements NodeService, WorkService {
       ticket,
       sequence: this.#sequence,
       request: new Uint8Array(request),
-      options,
+      options: { ...options, $typeName: undefined, ...caller },
       state: "ready",
       acquired: 0,
       failed: 0,
@@ -484,7 +485,7 @@ export class MemoryNode implements NodeService, WorkService {
   }
 
   /** Options of the item, as `add` got them. */
-  optionsOf(ticket: string): AddOptions | undefined {
+  optionsOf(ticket: string): Item["options"] | undefined {
     return this.#items.get(ticket)?.options;
   }
 

@@ -3,12 +3,12 @@ import fc from "fast-check";
 import { itemCodec } from "../../proto/gen/codecs/queues-queues.ts";
 import type { Delivery, Lease } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import { nextCronEpochMs } from "../../runtime/calendar.ts";
-import type { AddOptions } from "../../sidecar/work/queue/demand-events.ts";
 import type { DemandQueue, QueueNumbers } from "../../sidecar/work/queue/demand-queue.ts";
 import type { RestoredRecord } from "../../sidecar/work/items/state-records.ts";
 import type { ItemState } from "../../sidecar/work/core/item.ts";
 import { DemandRig, rigLease, type RigProvider } from "./demand-rig.ts";
 import type { PartialDemandOptions } from "./engine-options.ts";
+import type { AddOptions } from "../../sidecar/work/core/add-options.ts";
 
 const queueId = 5;
 const actions = ["complete", "complete", "fail", "release", "reject", "cancel", "redrive"] as const;

@@ -2,12 +2,9 @@
 import type { Logger } from "../../runtime/index.ts";
 import { silentLogger } from "../../runtime/index.ts";
 import type { Result } from "../../sidecar/refusals/refusal.ts";
-import type {
-  AddOptions,
-  OutcomeEvent,
-  Settlement,
-} from "../../sidecar/work/service/work-service.ts";
+import type { OutcomeEvent, Settlement } from "../../sidecar/work/service/work-service.ts";
 import { type ClusterNode, type ClusterNodeSpec, NodeCluster } from "./node-cluster.ts";
+import { splitAdd, type TestAdd } from "./split-add.ts";
 
 export type Pod = ClusterNode;
 
@@ -81,8 +78,9 @@ export class ReplicatedPods {
     return result.ok ? "ok" : result.refusal.code;
   }
 
-  async add(pod: Pod, options: AddOptions = {}): Promise<string> {
-    return (await this.value(pod.work.add("echo", new Uint8Array(), options))).ticket;
+  async add(pod: Pod, add: TestAdd = {}): Promise<string> {
+    const { options, caller } = splitAdd(add);
+    return (await this.value(pod.work.add("echo", new Uint8Array(), options, caller))).ticket;
   }
 
   /** Subscribes to the outcomes at a pod. @returns a list that grows. */

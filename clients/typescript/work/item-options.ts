@@ -5,6 +5,7 @@ import { validateKey, validateKind } from "../../../runtime/pure/item-key.ts";
 import type { OptionTypes } from "../option-types.ts";
 import type { SystemError } from "./outcome.ts";
 import { validatePayloadSize } from "./work-backend.ts";
+import { optionsMessage } from "../../../sidecar/work/core/add-options.ts";
 
 /** Options of an item. All durations are in ms from now. A key has 1 to 256 characters. */
 export interface WorkItemOptions {
@@ -108,23 +109,26 @@ export function addMessage(request: Uint8Array, options: WorkItemOptions): Add {
     repeat: false,
     confirmedThrough: 0n,
     withoutOutcome: true,
-    kind: options.kind,
-    maxAttempts: options.maxAttempts,
-    keepExisting: options.ifExists === "keep",
-    idempotencyKey: options.idempotencyKey,
-    orderingKey: options.orderingKey,
-    fairnessKey: options.fairnessKey,
-    uniqueKey: options.uniqueKey,
-    priority: options.priority,
-    delayMs: uint64Of(options.delayMs),
-    runAtEpochMs: uint64Of(options.runAt?.getTime()),
-    deadlineMs: uint64Of(options.deadlineMs),
-    traceparent: options.traceparent?.slice(0, 512),
+    options: optionsMessage({
+      $typeName: "spillway.app.v1.AddOptions",
+      kind: options.kind,
+      maxAttempts: options.maxAttempts,
+      keepExisting: options.ifExists === "keep" || undefined,
+      idempotencyKey: options.idempotencyKey,
+      orderingKey: options.orderingKey,
+      fairnessKey: options.fairnessKey,
+      uniqueKey: options.uniqueKey,
+      priority: options.priority,
+      delayMs: roundUp(options.delayMs),
+      runAtEpochMs: options.runAt?.getTime(),
+      deadlineMs: roundUp(options.deadlineMs),
+      traceparent: options.traceparent?.slice(0, 512),
+    }),
   };
 }
 
-function uint64Of(valueMs: number | undefined): bigint | undefined {
-  return valueMs === undefined ? undefined : BigInt(Math.ceil(valueMs));
+function roundUp(valueMs: number | undefined): number | undefined {
+  return valueMs === undefined ? undefined : Math.ceil(valueMs);
 }
 
 function validateIfExists({ ifExists, uniqueKey }: WorkItemOptions): string | undefined {

@@ -121,19 +121,8 @@ export function readOpenProducer(from: WireReader, end: number): pb.OpenProducer
 
 export function writeAdd(to: WireWriter, it: Init<pb.Add>): number {
   const end = to.size;
-  if (it.keepExisting !== undefined && it.keepExisting !== false) to.bool(136, it.keepExisting);
-  if (it.maxAttempts !== undefined) to.uint32(128, it.maxAttempts);
-  if (it.kind !== undefined) to.string(122, it.kind);
-  if (it.withoutOutcome !== undefined && it.withoutOutcome !== false) to.bool(112, it.withoutOutcome);
-  if (it.runAtEpochMs !== undefined) to.uint64(104, it.runAtEpochMs);
-  if (it.uniqueKey !== undefined) to.string(98, it.uniqueKey);
-  if (it.fairnessKey !== undefined) to.string(90, it.fairnessKey);
-  if (it.traceparent !== undefined) to.string(82, it.traceparent);
-  if (it.deadlineMs !== undefined) to.uint64(72, it.deadlineMs);
-  if (it.delayMs !== undefined) to.uint64(64, it.delayMs);
-  if (it.priority !== undefined) to.uint32(56, it.priority);
-  if (it.orderingKey !== undefined) to.string(50, it.orderingKey);
-  if (it.idempotencyKey !== undefined) to.string(42, it.idempotencyKey);
+  if (it.options !== undefined) to.uint32(50, writeAddOptions(to, it.options));
+  if (it.withoutOutcome !== undefined && it.withoutOutcome !== false) to.bool(40, it.withoutOutcome);
   if (it.confirmedThrough !== undefined && it.confirmedThrough !== 0n) to.uint64(32, it.confirmedThrough);
   if (it.repeat !== undefined && it.repeat !== false) to.bool(24, it.repeat);
   if (it.request?.length) to.bytes(18, it.request);
@@ -142,26 +131,53 @@ export function writeAdd(to: WireWriter, it: Init<pb.Add>): number {
 }
 
 export function readAdd(from: WireReader, end: number): pb.Add {
-  from.count(17);
-  const it: pb.Add = { $typeName: "spillway.app.v1.Add", number: 0n, request: noBytes, repeat: false, confirmedThrough: 0n, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined, withoutOutcome: false, kind: undefined, maxAttempts: undefined, keepExisting: false };
+  from.count(6);
+  const it: pb.Add = { $typeName: "spillway.app.v1.Add", number: 0n, request: noBytes, repeat: false, confirmedThrough: 0n, withoutOutcome: false, options: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint64(); break;
     case 18: it.request = from.bytes(); break;
     case 24: it.repeat = from.bool(); break;
     case 32: it.confirmedThrough = from.uint64(); break;
-    case 42: it.idempotencyKey = from.string(); break;
-    case 50: it.orderingKey = from.string(); break;
-    case 56: it.priority = from.uint32(); break;
-    case 64: it.delayMs = from.uint64(); break;
-    case 72: it.deadlineMs = from.uint64(); break;
-    case 82: it.traceparent = from.string(); break;
-    case 90: it.fairnessKey = from.string(); break;
-    case 98: it.uniqueKey = from.string(); break;
-    case 104: it.runAtEpochMs = from.uint64(); break;
-    case 112: it.withoutOutcome = from.bool(); break;
-    case 122: it.kind = from.string(); break;
-    case 128: it.maxAttempts = from.uint32(); break;
-    case 136: it.keepExisting = from.bool(); break;
+    case 40: it.withoutOutcome = from.bool(); break;
+    case 50: it.options = readAddOptions(from, from.end()); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeAddOptions(to: WireWriter, it: Init<pb.AddOptions>): number {
+  const end = to.size;
+  if (it.keepExisting !== undefined) to.bool(96, it.keepExisting);
+  if (it.maxAttempts !== undefined) to.uint32(88, it.maxAttempts);
+  if (it.kind !== undefined) to.string(82, it.kind);
+  if (it.runAtEpochMs !== undefined) to.double(73, it.runAtEpochMs);
+  if (it.uniqueKey !== undefined) to.string(66, it.uniqueKey);
+  if (it.fairnessKey !== undefined) to.string(58, it.fairnessKey);
+  if (it.traceparent !== undefined) to.string(50, it.traceparent);
+  if (it.deadlineMs !== undefined) to.double(41, it.deadlineMs);
+  if (it.delayMs !== undefined) to.double(33, it.delayMs);
+  if (it.priority !== undefined) to.uint32(24, it.priority);
+  if (it.orderingKey !== undefined) to.string(18, it.orderingKey);
+  if (it.idempotencyKey !== undefined) to.string(10, it.idempotencyKey);
+  return to.size - end;
+}
+
+export function readAddOptions(from: WireReader, end: number): pb.AddOptions {
+  from.count(12);
+  const it: pb.AddOptions = { $typeName: "spillway.app.v1.AddOptions", idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined, kind: undefined, maxAttempts: undefined, keepExisting: undefined };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.idempotencyKey = from.string(); break;
+    case 18: it.orderingKey = from.string(); break;
+    case 24: it.priority = from.uint32(); break;
+    case 33: it.delayMs = from.double(); break;
+    case 41: it.deadlineMs = from.double(); break;
+    case 50: it.traceparent = from.string(); break;
+    case 58: it.fairnessKey = from.string(); break;
+    case 66: it.uniqueKey = from.string(); break;
+    case 73: it.runAtEpochMs = from.double(); break;
+    case 82: it.kind = from.string(); break;
+    case 88: it.maxAttempts = from.uint32(); break;
+    case 96: it.keepExisting = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

@@ -197,9 +197,7 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   if (it.isSleepDelay !== undefined) to.bool(536, it.isSleepDelay);
   if (it.batchState !== undefined) to.uint32(522, app_work.writeBatch(to, it.batchState));
   if (it.checkpoint !== undefined) to.uint32(514, writeCheckpoint(to, it.checkpoint));
-  if (it.maxAttempts !== undefined) to.uint32(504, it.maxAttempts);
   if (it.batch !== undefined) to.string(498, it.batch);
-  if (it.kind !== undefined) to.string(490, it.kind);
   if (it.debounce !== undefined) to.uint32(482, writeDebounce(to, it.debounce));
   if (it.isSuperseded !== undefined) to.bool(472, it.isSuperseded);
   if (it.holds !== undefined) to.uint32(464, it.holds);
@@ -209,8 +207,6 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   if (it.skippedTimes !== undefined) to.double(433, it.skippedTimes);
   if (it.scheduleEpochMs !== undefined) to.double(425, it.scheduleEpochMs);
   if (it.schedule !== undefined) to.string(418, it.schedule);
-  if (it.uniqueKey !== undefined) to.string(410, it.uniqueKey);
-  if (it.fairnessKey !== undefined) to.string(402, it.fairnessKey);
   if (it.endedMsAgo !== undefined) to.double(337, it.endedMsAgo);
   if (it.outcomeNumber !== undefined) to.double(329, it.outcomeNumber);
   if (it.lease !== undefined) to.uint32(322, writeRunningLease(to, it.lease));
@@ -224,34 +220,31 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   if (it.interrupted !== undefined && it.interrupted !== 0) to.uint32(192, it.interrupted);
   if (it.position !== undefined && it.position !== 0) to.double(185, it.position);
   if (it.readyMsAgo !== undefined && it.readyMsAgo !== 0) to.double(177, it.readyMsAgo);
-  if (it.traceparent !== undefined && it.traceparent !== "") to.string(170, it.traceparent);
   if (it.digest !== undefined && it.digest !== "") to.string(162, it.digest);
-  if (it.idempotencyKey !== undefined) to.string(154, it.idempotencyKey);
-  if (it.orderingKey !== undefined) to.string(146, it.orderingKey);
   if (it.lifetimeMs !== undefined) to.double(137, it.lifetimeMs);
   if (it.deadlineInMs !== undefined) to.double(129, it.deadlineInMs);
   if (it.delivery !== undefined && it.delivery !== 0) to.uint32(120, it.delivery);
   for (let at = it.errors?.length ?? 0; at-- > 0; ) to.uint32(114, writeAttemptError(to, it.errors![at]!));
   if (it.request?.length) to.bytes(106, it.request);
   if (it.outcome !== undefined) to.uint32(98, writeOutcome(to, it.outcome));
+  if (it.options !== undefined) to.uint32(82, app_work.writeAddOptions(to, it.options));
   if (it.readyInMs !== undefined && it.readyInMs !== 0) to.double(65, it.readyInMs);
   if (it.run !== undefined && it.run !== 0) to.uint32(56, it.run);
   if (it.failed !== undefined && it.failed !== 0) to.uint32(48, it.failed);
   if (it.acquired !== undefined && it.acquired !== 0) to.uint32(40, it.acquired);
   if (it.createdMsAgo !== undefined && it.createdMsAgo !== 0) to.double(33, it.createdMsAgo);
-  if (it.priority !== undefined && it.priority !== 0) to.uint32(24, it.priority);
   if (it.state !== undefined && it.state !== "") to.string(18, it.state);
   if (it.ticket !== undefined && it.ticket !== "") to.string(10, it.ticket);
   return to.size - end;
 }
 
 export function readItem(from: WireReader, end: number): pb.Item {
-  from.count(49);
-  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, kind: undefined, batch: undefined, maxAttempts: undefined, checkpoint: undefined, batchState: undefined, createdEpochMs: undefined, isSleepDelay: undefined };
+  from.count(42);
+  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", options: undefined, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, digest: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, batch: undefined, checkpoint: undefined, batchState: undefined, createdEpochMs: undefined, isSleepDelay: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
-    case 24: it.priority = from.uint32(); break;
+    case 82: it.options = app_work.readAddOptions(from, from.end()); break;
     case 33: it.createdMsAgo = from.double(); break;
     case 40: it.acquired = from.uint32(); break;
     case 48: it.failed = from.uint32(); break;
@@ -263,10 +256,7 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 120: it.delivery = from.uint32(); break;
     case 129: it.deadlineInMs = from.double(); break;
     case 137: it.lifetimeMs = from.double(); break;
-    case 146: it.orderingKey = from.string(); break;
-    case 154: it.idempotencyKey = from.string(); break;
     case 162: it.digest = from.string(); break;
-    case 170: it.traceparent = from.string(); break;
     case 177: it.readyMsAgo = from.double(); break;
     case 185: it.position = from.double(); break;
     case 192: it.interrupted = from.uint32(); break;
@@ -280,8 +270,6 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 234: it.worker = from.string(); break;
     case 241: it.startedMsAgo = from.double(); break;
     case 249: it.durationMs = from.double(); break;
-    case 402: it.fairnessKey = from.string(); break;
-    case 410: it.uniqueKey = from.string(); break;
     case 418: it.schedule = from.string(); break;
     case 425: it.scheduleEpochMs = from.double(); break;
     case 433: it.skippedTimes = from.double(); break;
@@ -291,9 +279,7 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 464: it.holds = from.uint32(); break;
     case 472: it.isSuperseded = from.bool(); break;
     case 482: it.debounce = readDebounce(from, from.end()); break;
-    case 490: it.kind = from.string(); break;
     case 498: it.batch = from.string(); break;
-    case 504: it.maxAttempts = from.uint32(); break;
     case 514: it.checkpoint = readCheckpoint(from, from.end()); break;
     case 522: it.batchState = app_work.readBatch(from, from.end()); break;
     case 561: it.createdEpochMs = from.double(); break;

@@ -3,6 +3,7 @@ import { Codec, type Init } from "../../../runtime/protobuf/codec.ts";
 import { noBytes, noCase, type WireReader, type WireWriter } from "../../../runtime/protobuf/wire-cursors.ts";
 import type * as pb from "../spillway/queues/v1/replication_pb.ts";
 import * as queues_queues from "./queues-queues.ts";
+import * as app_work from "./app-work.ts";
 
 export const podMessageCodec = new Codec(writePodMessage, readPodMessage);
 
@@ -248,19 +249,8 @@ export function readForward(from: WireReader, end: number): pb.Forward {
 
 export function writeForwardedAdd(to: WireWriter, it: Init<pb.ForwardedAdd>): number {
   const end = to.size;
-  if (it.keepExisting !== undefined) to.bool(184, it.keepExisting);
-  if (it.maxAttempts !== undefined) to.uint32(176, it.maxAttempts);
-  if (it.kind !== undefined) to.string(170, it.kind);
-  if (it.withoutOutcome !== undefined && it.withoutOutcome !== false) to.bool(160, it.withoutOutcome);
-  if (it.runAtEpochMs !== undefined) to.double(153, it.runAtEpochMs);
-  if (it.uniqueKey !== undefined) to.string(146, it.uniqueKey);
-  if (it.fairnessKey !== undefined) to.string(138, it.fairnessKey);
-  if (it.traceparent !== undefined) to.string(122, it.traceparent);
-  if (it.deadlineMs !== undefined) to.double(113, it.deadlineMs);
-  if (it.delayMs !== undefined) to.double(105, it.delayMs);
-  if (it.priority !== undefined) to.uint32(96, it.priority);
-  if (it.orderingKey !== undefined) to.string(90, it.orderingKey);
-  if (it.idempotencyKey !== undefined) to.string(82, it.idempotencyKey);
+  if (it.options !== undefined) to.uint32(90, app_work.writeAddOptions(to, it.options));
+  if (it.withoutOutcome !== undefined && it.withoutOutcome !== false) to.bool(80, it.withoutOutcome);
   if (it.isLookup !== undefined && it.isLookup !== false) to.bool(72, it.isLookup);
   if (it.isRepeat !== undefined && it.isRepeat !== false) to.bool(64, it.isRepeat);
   if (it.confirmedThrough !== undefined && it.confirmedThrough !== 0) to.double(57, it.confirmedThrough);
@@ -274,8 +264,8 @@ export function writeForwardedAdd(to: WireWriter, it: Init<pb.ForwardedAdd>): nu
 }
 
 export function readForwardedAdd(from: WireReader, end: number): pb.ForwardedAdd {
-  from.count(22);
-  const it: pb.ForwardedAdd = { $typeName: "spillway.queues.v1.ForwardedAdd", number: 0, ticket: "", request: noBytes, contractTag: 0, producerId: "", addNumber: 0, confirmedThrough: 0, isRepeat: false, isLookup: false, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined, withoutOutcome: false, kind: undefined, maxAttempts: undefined, keepExisting: undefined };
+  from.count(11);
+  const it: pb.ForwardedAdd = { $typeName: "spillway.queues.v1.ForwardedAdd", number: 0, ticket: "", request: noBytes, contractTag: 0, producerId: "", addNumber: 0, confirmedThrough: 0, isRepeat: false, isLookup: false, withoutOutcome: false, options: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.number = from.double(); break;
     case 18: it.ticket = from.string(); break;
@@ -286,19 +276,8 @@ export function readForwardedAdd(from: WireReader, end: number): pb.ForwardedAdd
     case 57: it.confirmedThrough = from.double(); break;
     case 64: it.isRepeat = from.bool(); break;
     case 72: it.isLookup = from.bool(); break;
-    case 82: it.idempotencyKey = from.string(); break;
-    case 90: it.orderingKey = from.string(); break;
-    case 96: it.priority = from.uint32(); break;
-    case 105: it.delayMs = from.double(); break;
-    case 113: it.deadlineMs = from.double(); break;
-    case 122: it.traceparent = from.string(); break;
-    case 138: it.fairnessKey = from.string(); break;
-    case 146: it.uniqueKey = from.string(); break;
-    case 153: it.runAtEpochMs = from.double(); break;
-    case 160: it.withoutOutcome = from.bool(); break;
-    case 170: it.kind = from.string(); break;
-    case 176: it.maxAttempts = from.uint32(); break;
-    case 184: it.keepExisting = from.bool(); break;
+    case 80: it.withoutOutcome = from.bool(); break;
+    case 90: it.options = app_work.readAddOptions(from, from.end()); break;
     default: from.skip(tag);
   }
   return it;

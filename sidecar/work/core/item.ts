@@ -11,6 +11,7 @@
  * - `dead`: has an outcome, but a redrive makes it ready again and starts a new run.
  */
 import type { SequenceMap } from "../../../runtime/pure/collections/sequence-map.ts";
+import type { AddOptions as OptionsMessage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import type { Lane } from "./fairness.ts";
@@ -18,6 +19,7 @@ import type { ItemBatch } from "./item-batches.ts";
 import type { NotReadyReason } from "./not-ready-reason.ts";
 import type { Progress } from "./progress.ts";
 import { WorkError } from "./refusal.ts";
+import { type AddOptions, defaultPriority, noOptions } from "./add-options.ts";
 
 export const itemStates = [
   "ready",
@@ -232,30 +234,19 @@ export interface Checkpoint {
 export interface ItemInit {
   readonly sequence: number;
   readonly ticket: string;
-  readonly priority: number;
+  readonly options?: OptionsMessage | undefined;
   /** Rounded to an integer. */
   readonly createdAtMs: number;
   /** Infinity if the item has no deadline. */
   readonly deadlineAtMs: number;
   /** The time from the start of a run to its deadline. Infinity if the item has no deadline. */
   readonly lifetimeMs: number;
-  readonly orderingKey: string | undefined;
-  readonly fairnessKey?: string | undefined;
-  readonly uniqueKey?: string | undefined;
-  /** This label and the next change neither when nor where the item runs. */
-  readonly kind?: string | undefined;
   readonly batch?: string | undefined;
-  /** Instead of the Demand's `retry.maxAttempts`. */
-  readonly maxAttempts?: number | undefined;
-  /** The time of its schedule, or its `runAt`. Only the worker uses it. */
-  readonly scheduledEpochMs?: number | undefined;
   readonly debounce?: Debounce | undefined;
-  readonly idempotencyKey: string | undefined;
   /**
    * The digest of the request, to compare adds with the same idempotency key. Empty without a key.
    */
   readonly digest: string;
-  readonly traceparent: string;
   /** The `contractTagOf` the contract that the request was checked against, or 0. */
   readonly contractTag: number;
   /** A forwarder or an earlier incarnation has issued the ticket, so it must be stored. */
@@ -263,17 +254,11 @@ export interface ItemInit {
 }
 
 /** The fields that an add with a unique key replaces in an existing item. */
-export type Replacement = Pick<
-  Item,
-  | "request"
-  | "maxAttempts"
-  | "contractTag"
-  | "traceparent"
-  | "deadlineAtMs"
-  | "lifetimeMs"
-  | "scheduledEpochMs"
-  | "debounce"
->;
+export interface Replacement
+  extends Pick<Item, "request" | "contractTag" | "deadlineAtMs" | "lifetimeMs" | "debounce"> {
+  /** The item retains its priority and its keys. */
+  readonly options: AddOptions | undefined;
+}
 
 const noAttempts: readonly Attempt[] = [];
 
@@ -281,6 +266,11 @@ const noAttempts: readonly Attempt[] = [];
 export class Item implements ItemInit {
   readonly sequence: number;
   readonly ticket: string;
+  /**
+   * The options of its add. The queue's indexes read the priority, the kind and the keys, so those
+   * are also fields. The times in here counted from the add.
+   */
+  options: OptionsMessage | undefined;
   readonly priority: number;
   readonly createdAtMs: number;
   /**
@@ -295,15 +285,12 @@ export class Item implements ItemInit {
   readonly uniqueKey: string | undefined;
   readonly kind: string | undefined;
   readonly batch: string | undefined;
-  maxAttempts: number | undefined;
   checkpoint: Checkpoint | undefined;
   readonly idempotencyKey: string | undefined;
   readonly digest: string;
-  traceparent: string;
   contractTag: number;
   request: Uint8Array;
   lifetimeMs: number;
-  scheduledEpochMs: number | undefined;
   debounce: Debounce | undefined;
   readonly hasForeignTicket: boolean;
   state: ItemState = "ready";
@@ -349,24 +336,23 @@ export class Item implements ItemInit {
   dueMs = Infinity;
 
   constructor(init: ItemInit, request: Uint8Array) {
+    const options = init.options ?? noOptions;
+    this.options = init.options;
     this.sequence = init.sequence;
     this.ticket = init.ticket;
-    this.priority = init.priority;
+    this.priority = Math.min(9, options.priority ?? defaultPriority);
     this.createdAtMs = init.createdAtMs;
     this.deadlineAtMs = init.deadlineAtMs;
-    this.orderingKey = init.orderingKey;
-    this.fairnessKey = init.fairnessKey;
-    this.uniqueKey = init.uniqueKey;
-    this.kind = init.kind;
+    this.orderingKey = options.orderingKey;
+    this.fairnessKey = options.fairnessKey || undefined;
+    this.uniqueKey = options.uniqueKey;
+    this.kind = options.kind;
     this.batch = init.batch;
-    this.maxAttempts = init.maxAttempts;
-    this.idempotencyKey = init.idempotencyKey;
+    this.idempotencyKey = options.idempotencyKey;
     this.digest = init.digest;
-    this.traceparent = init.traceparent;
     this.contractTag = init.contractTag;
     this.request = request;
     this.lifetimeMs = init.lifetimeMs;
-    this.scheduledEpochMs = init.scheduledEpochMs;
     this.debounce = init.debounce;
     this.hasForeignTicket = init.hasForeignTicket ?? false;
   }

@@ -65,9 +65,10 @@ export interface Growth {
 /**
  * The heap of a record without its strings and payloads. An item takes about 700 bytes in a queue
  * and 800 in a replica, and a change of role doubles that. Two replicas share the record of a
- * retained key or a receipt. A test compares these with the heap.
+ * retained key or a receipt. An open item that has options is also charged for their message,
+ * twice. A test compares these with the heap.
  */
-export const recordBytes = { item: 2_048, other: 1_024 } as const;
+export const recordBytes = { item: 2_048, options: 256, other: 1_024 } as const;
 
 /** A queue below these limits never lacks memory, so that one full queue does not stop others. */
 export const exemptLimits = { maxItems: 100, maxBytes: 1_048_576 } as const;

@@ -37,7 +37,7 @@ import { ReplicaStore } from "./replica-store.ts";
 import type { AddResult, Pod, PodEffect, PodInput, QueueParts, Store, StoreHost } from "./store.ts";
 import { TableStore } from "./table-store.ts";
 import { isSamePrepared, type PreparedDemand } from "./work-options.ts";
-import type { AddOptions, ExplanationView } from "../service/work-service.ts";
+import type { AddOptions, LocalCaller, ExplanationView } from "../service/work-service.ts";
 import { WorkerBackpressure } from "./worker-backpressure.ts";
 
 /** The callbacks from a `DemandHost` to its node. */
@@ -187,9 +187,9 @@ export class DemandHost implements ChannelHandler {
     return this.#pod.queue?.lacksMemory(this.#components.clock.nowMs()) ?? false;
   }
 
-  /** Adds an item. With overflow `wait`, it waits until there is capacity or `signal` aborts. */
-  add(request: Uint8Array, options: AddOptions, signal?: AbortSignal): Promise<AddResult> {
-    return this.store.add(request, options, this.#closedRefusal, signal);
+  /** Adds an item. With overflow `wait`, it waits until there is capacity. */
+  add(request: Uint8Array, options: AddOptions, caller: LocalCaller): Promise<AddResult> {
+    return this.store.add(request, options, caller, this.#closedRefusal);
   }
 
   cancel(sequence: number): Promise<Result<ItemInfo>> {

@@ -12,13 +12,15 @@ import { droppedOutcome, lostItem, type TicketParts, type Tickets } from "../cor
 import { isOneQueue } from "../items/demand-options.ts";
 import type { FailureGroup } from "../items/failure-counts.ts";
 import type { ItemFilter } from "../items/item-filter.ts";
-import type { AddOptions, Bulk, BulkSlice } from "../queue/demand-events.ts";
+import type { Bulk, BulkSlice } from "../queue/demand-events.ts";
 import { QueuePod, type QueuePodComponents } from "../replication/index.ts";
 import type { HostComponents } from "./host-components.ts";
 import { noReply, uncommitted, whyNotInQueue } from "./host-refusals.ts";
 import { LogSlots } from "./log-slots.ts";
 import { refusalOf } from "./pending-calls.ts";
 import type { Action, AddResult, ReplicaEffect, Store, StoreHost } from "./store.ts";
+import type { AddOptions } from "../core/add-options.ts";
+import type { LocalCaller } from "../service/work-service.ts";
 
 /** A drain that takes longer warns of its items, because the process may be killed first. */
 const warnAfterMs = 1_000;
@@ -76,16 +78,17 @@ export class ReplicaStore implements Store {
     return { unsavedItems, isOnDisk: this.#disk !== undefined };
   }
 
-  add(request: Uint8Array, options: AddOptions, refusal?: WorkRefusal, signal?: AbortSignal) {
+  add(request: Uint8Array, options: AddOptions, caller: LocalCaller, refusal?: WorkRefusal) {
+    const { origin, signal } = caller;
     const { contract, options: settings } = this.#host.prepared();
     const contractTag = contractTagOf(contract.work);
-    const mayExist = options.origin !== undefined || settings.queue.durability !== "memory";
+    const mayExist = origin !== undefined || settings.queue.durability !== "memory";
     return new Promise<AddResult>((resolve) => {
       const call = this.#host.calls.open((reply) => {
         if (reply.kind !== "added") resolve(refusalOf(reply, mayExist ? uncommitted : noReply));
         else resolve({ ok: true, value: { ticket: reply.ticket, state: reply.state } });
       }, signal && { signal, onAbort: this.#abandon });
-      this.#host.later({ type: "add", call, request, options, contractTag, refusal });
+      this.#host.later({ type: "add", call, request, options, caller, contractTag, refusal });
     });
   }
 

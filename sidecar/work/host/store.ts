@@ -18,13 +18,15 @@ import type { TicketParts } from "../core/ticket.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
 import type { FailureGroup } from "../items/failure-counts.ts";
 import type { ItemFilter } from "../items/item-filter.ts";
-import type { AddOptions, Bulk, BulkSlice, DemandReply } from "../queue/demand-events.ts";
+import type { Bulk, BulkSlice, DemandReply } from "../queue/demand-events.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { QueuePod, QueuePodEffect, QueuePodInput } from "../replication/index.ts";
 import type { TableEffect, TableInput, WindowPod } from "../window/index.ts";
 import type { MemoryLedger } from "./memory-ledger.ts";
 import type { PendingCalls } from "./pending-calls.ts";
 import type { PreparedDemand } from "./work-options.ts";
+import type { AddOptions } from "../core/add-options.ts";
+import type { LocalCaller } from "../service/work-service.ts";
 
 /** A pod gets the inputs of its host and of its own store, and never those of the other. */
 export type PodInput = QueuePodInput | TableInput;
@@ -52,8 +54,8 @@ export interface Store {
   add(
     request: Uint8Array,
     options: AddOptions,
+    caller: LocalCaller,
     closed?: WorkRefusal,
-    signal?: AbortSignal,
   ): Promise<AddResult>;
   /** Reads or extends a batch. @param closed why no page may be added. */
   batch(call: BatchCall, contractTag: number, closed?: WorkRefusal): Promise<Result<Batch>>;

@@ -28,7 +28,7 @@ import {
   validateItem,
   validateTimeUntilRunAt,
 } from "../queue/item-validation.ts";
-import type { AddOptions, Bulk, ItemFilter } from "../service/work-service.ts";
+import type { AddOptions, Bulk, ItemFilter, LocalCaller } from "../service/work-service.ts";
 import {
   maxWatches,
   rowIdOf,
@@ -124,22 +124,27 @@ export class TableStore implements Store, Rows {
     return counts && { waiting: counts.ready + counts.blocked, delayed: counts.delayed };
   }
 
-  async add(request: Uint8Array, options: AddOptions, closed?: WorkRefusal): Promise<Added> {
-    if (closed !== undefined && options.origin?.isRepeat !== true) return refused(closed);
+  async add(
+    request: Uint8Array,
+    options: AddOptions,
+    caller: LocalCaller,
+    closed?: WorkRefusal,
+  ): Promise<Added> {
+    if (closed !== undefined && caller.origin?.isRepeat !== true) return refused(closed);
     const { contract, options: settings } = this.#parts.prepared();
     const problem =
       validateTimeUntilRunAt(options, this.#components.wallClock.nowEpochMs()) ??
-      validateItem(request, options, windowOptions(settings).queue) ??
-      (options.withoutOutcome === true ? undefined : this.#tooManyWatches());
+      validateItem(request, options, windowOptions(settings).queue, caller.origin) ??
+      (caller.withoutOutcome === true ? undefined : this.#tooManyWatches());
     if (problem !== undefined) return refused(problem);
     const isKeyed = options.idempotencyKey !== undefined;
     const digest = isKeyed ? contract.resolved.request.digest(request) : undefined;
     const contractTag = contractTagOf(contract.work);
-    const added = await this.#adds.add({ request, options, contractTag, digest });
+    const added = await this.#adds.add({ request, options, contractTag, digest }, caller.origin);
     if (!added.ok) return added;
     this.#addedItems += 1;
     this.upkeep?.changed();
-    if (options.withoutOutcome !== true) this.pod.watch(added.value.ticket, options.waiter);
+    if (caller.withoutOutcome !== true) this.pod.watch(added.value.ticket, caller.waiter);
     this.#parts.later({ type: "added" });
     return added;
   }

@@ -37,6 +37,7 @@ import type { ItemTimes } from "../core/snapshot.ts";
 import { StateRecords } from "./state-records.ts";
 import type { Tickets } from "../core/ticket.ts";
 import { clampCount } from "../core/item-counters.ts";
+import { optionsMessage } from "../core/add-options.ts";
 
 /** The states in which an item has an outcome. */
 export type EndState = FinalState | "dead";
@@ -305,7 +306,9 @@ export class ItemStore {
     expectState(item, item.state === "ready" || item.state === "delayed");
     this.#changed?.add(item.sequence);
     this.#countPending(item, -1);
-    Object.assign(item, replacement);
+    const { priority, fairnessKey, idempotencyKey } = item.options ?? {};
+    const options = { ...replacement.options, priority, fairnessKey, idempotencyKey };
+    Object.assign(item, replacement, { options: optionsMessage(options) });
     item.isSleepDelay = false;
     // Another system may know the step keys of the old request.
     if (item.delivery > 0) item.checkpoint = checkpointOfNextRun(item, true);
@@ -559,7 +562,8 @@ export class ItemStore {
     const ownBytes = textBytes(item.idempotencyKey) + textBytes(item.uniqueKey);
     const sharedBytes = textBytes(item.orderingKey) + textBytes(item.fairnessKey);
     const labelBytes = textBytes(item.kind) + textBytes(item.batch);
-    this.#keyBytes.open += change * (ownBytes + sharedBytes + labelBytes);
+    const optionsBytes = item.options === undefined ? 0 : recordBytes.options;
+    this.#keyBytes.open += change * (ownBytes + sharedBytes + labelBytes + optionsBytes);
     this.#pendingBytes += change * item.request.length;
     if (item.attempts.length > 0) this.#attemptBytes += change * attemptBytes(item);
   }

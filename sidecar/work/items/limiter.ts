@@ -28,6 +28,7 @@ import type { Item } from "../core/item.ts";
 import { maxDurationMs } from "../core/limits.ts";
 import type { ReadyQueue } from "./ready-queue.ts";
 import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
+import { optionsMessage } from "../core/add-options.ts";
 
 type Key = FairnessKey<Item>;
 type Scope = "demand" | "perKey";
@@ -245,8 +246,8 @@ export class Limiter {
   }
 
   restoreHold(restored: RestoredRecord): void {
-    const { fairnessKey, readyInMs } = restored.record;
-    const key = this.#key(fairnessKey || undefined);
+    const { options, readyInMs } = restored.record;
+    const key = this.#key(options?.fairnessKey || undefined);
     const untilMs = restored.recordedAtMs + Math.min(readyInMs, maxDurationMs);
     key.heldUntilMs = Math.max(key.heldUntilMs, untilMs);
     this.#records.remove(key.holdSequence);
@@ -400,7 +401,7 @@ function holdRecord(key: Key): Recorded {
   return {
     fields: (nowMs) => ({
       state: "hold",
-      fairnessKey: key.name || undefined,
+      options: optionsMessage({ fairnessKey: key.name || undefined }),
       readyInMs: key.heldUntilMs - nowMs,
     }),
   };

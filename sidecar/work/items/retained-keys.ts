@@ -7,6 +7,7 @@ import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { KeysByKind } from "./keys-by-kind.ts";
 import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
+import { optionsMessage } from "../core/add-options.ts";
 
 /** An add that had an idempotency key. */
 export interface KeyedAdd {
@@ -43,7 +44,8 @@ class RetainedKey implements KeyedAdd, Recorded {
   fields(nowMs: number): ReturnType<Recorded["fields"]> {
     const { kind, key: idempotencyKey, digest, ticket: receiptFor } = this;
     const createdMsAgo = nowMs - this.addedAtMs;
-    return { state: "key", kind, idempotencyKey, digest, receiptFor, createdMsAgo };
+    const options = optionsMessage({ kind, idempotencyKey });
+    return { state: "key", options, digest, receiptFor, createdMsAgo };
   }
 }
 
@@ -87,7 +89,8 @@ export class RetainedKeys {
   }
 
   restore(restored: RestoredRecord): void {
-    const { kind, idempotencyKey: key, digest, receiptFor: ticket, createdMsAgo } = restored.record;
+    const { options, digest, receiptFor: ticket, createdMsAgo } = restored.record;
+    const { kind, idempotencyKey: key } = options ?? {};
     if (key === undefined || ticket === "") return;
     const addedAtMs = restored.recordedAtMs - Math.max(0, createdMsAgo);
     this.add({ kind, key, digest, ticket, addedAtMs }, restored);

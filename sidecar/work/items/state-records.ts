@@ -29,8 +29,8 @@ export function blankRecord(ticket: string, state: string): ItemRecord {
   // biome-ignore format: one line for each field would hide that all are empty.
   return {
     $typeName: "spillway.queues.v1.Item", ticket, state, request: noBytes, errors: [],
-    digest: "", traceparent: "", producerId: "", receiptFor: "", worker: "",
-    priority: 0, acquired: 0, failed: 0, run: 0, delivery: 0, position: 0, interrupted: 0,
+    digest: "", producerId: "", receiptFor: "", worker: "",
+    acquired: 0, failed: 0, run: 0, delivery: 0, position: 0, interrupted: 0,
     addNumber: 0, contractTag: 0,
     createdMsAgo: 0, readyInMs: 0, readyMsAgo: 0, startedMsAgo: 0, durationMs: 0,
   };

@@ -7,10 +7,11 @@ import type { Timers } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { type ItemState, itemStates } from "../core/item.ts";
 import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
-import type { AddOptions } from "../queue/demand-events.ts";
 import type { DemandTable } from "./demand-table.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
+import type { AddOptions } from "../core/add-options.ts";
+import type { AddOrigin } from "../queue/demand-events.ts";
 
 const batchLimits = { adds: 1_000, bytes: 8 * 1_048_576 } as const;
 const pendingLimits = { adds: 9_000, bytes: 64 * 1_048_576 } as const;
@@ -66,7 +67,7 @@ export class Adds {
   }
 
   /** Never rejects. The caller has validated the add. */
-  add(add: RowAdd): Promise<Added> {
+  add(add: RowAdd, origin: AddOrigin | undefined): Promise<Added> {
     const { size } = this.#pending;
     if (
       size >= pendingLimits.adds ||
@@ -79,7 +80,7 @@ export class Adds {
       number = (this.#lastNumber +=
         1),
       isRepeat = false,
-    } = add.options.origin ?? {};
+    } = origin ?? {};
     const receipt = `${storable(producerId.toWellFormed())} ${number.toString(36)}`;
     const timeoutAtMs = this.#components.clock.nowMs() + timeoutMs;
     return new Promise((resolve) => {
@@ -178,8 +179,15 @@ export function describeAdds(batch: readonly (RowAdd & { readonly receipt?: stri
   let end = 1;
   return JSON.stringify(
     batch.map(({ request: { length }, options, contractTag, receipt, digest }) => {
-      const { origin: _origin, withoutOutcome: _without, waiter: _waiter, ...named } = options;
-      return { ...named, start: (end += length) - length, length, contractTag, receipt, digest };
+      const { $typeName: _, ...named } = options;
+      return {
+        start: (end += length) - length,
+        length,
+        contractTag,
+        receipt,
+        digest,
+        options: named,
+      };
     }),
   );
 }

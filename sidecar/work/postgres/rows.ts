@@ -1,6 +1,7 @@
 /** Converts between the columns of sql/window.sql and the rows and changes of a window. */
 import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { type AddOptions, defaultPriority, optionsMessage } from "../core/add-options.ts";
 import { blankRecord } from "../items/state-records.ts";
 import {
   type Row,
@@ -35,18 +36,17 @@ export interface Columns {
   readonly contract_tag: number | null;
   readonly ordering_key: string | null;
   readonly idempotency_key: string | null;
-  readonly traceparent: string | null;
   readonly kind: string | null;
   readonly batch: string | null;
-  readonly max_attempts: number | null;
+  readonly options: AddOptions | null;
   readonly request: Buffer | null;
   readonly record: Buffer | null;
 }
 
 export const columnNames =
   "id, secret, state, priority, fairness_key, ready_us, has_item, age_ms, ready_in_ms, due_in_ms, " +
-  "deadline_in_ms, run_at_ms, sequence, contract_tag, ordering_key, idempotency_key, traceparent, " +
-  "kind, batch, max_attempts, request, record, is_of_key, unique_key, keeps_existing, " +
+  "deadline_in_ms, run_at_ms, sequence, contract_tag, ordering_key, idempotency_key, " +
+  "kind, batch, options, request, record, is_of_key, unique_key, keeps_existing, " +
   "merged_into, running_id, added_ms_ago";
 
 /** Encodes JSON by the Demand's contract. `problem` must not show the payload. */
@@ -125,18 +125,20 @@ function recordOf(columns: Columns): ItemRecord {
 function newRecord(columns: Columns): ItemRecord {
   const record = blankRecord("", "ready");
   record.run = 1;
-  record.priority = columns.priority;
   record.readyMsAgo = -columns.ready_in_ms;
   record.lifetimeMs = columns.deadline_in_ms ?? undefined;
-  record.scheduleEpochMs = columns.run_at_ms === null ? undefined : Math.round(columns.run_at_ms);
-  record.fairnessKey = columns.fairness_key || undefined;
-  record.orderingKey = columns.ordering_key ?? undefined;
-  record.idempotencyKey = columns.idempotency_key ?? undefined;
-  record.uniqueKey = columns.unique_key ?? undefined;
-  record.traceparent = columns.traceparent ?? "";
-  record.kind = columns.kind ?? undefined;
   record.batch = columns.batch ?? undefined;
-  record.maxAttempts = columns.max_attempts ?? undefined;
+  record.options = optionsMessage({
+    $typeName: "spillway.app.v1.AddOptions",
+    priority: columns.priority === defaultPriority ? undefined : columns.priority,
+    runAtEpochMs: columns.run_at_ms === null ? undefined : Math.round(columns.run_at_ms),
+    kind: columns.kind ?? undefined,
+    fairnessKey: columns.fairness_key || undefined,
+    orderingKey: columns.ordering_key ?? undefined,
+    idempotencyKey: columns.idempotency_key ?? undefined,
+    uniqueKey: columns.unique_key ?? undefined,
+    ...columns.options,
+  });
   return record;
 }
 
@@ -197,9 +199,10 @@ function rareChanges({ rows, states, merges }: Statement<"write">): string | und
   const deleted = rows.flatMap(({ id, record }) => (record === undefined ? id : []));
   const added = rows.flatMap(({ id, record, isNew }) => {
     if (!isNew || record === undefined) return [];
-    const { ticket, priority, scheduleEpochMs: runAtEpochMs, deadlineInMs: deadlineMs } = record;
+    const { ticket, options, deadlineInMs: deadlineMs } = record;
+    const { priority = defaultPriority, runAtEpochMs, kind } = options ?? {};
     const secret = Buffer.from(ticket, "base64url").subarray(-secretBytes).toString("hex");
-    const [{ kind }, request] = [record, base64(record.request)];
+    const request = base64(record.request);
     return { id, secret, priority, runAtEpochMs, deadlineMs, kind, request };
   });
   if (deleted.length + added.length + states.length + merges.length === 0) return undefined;

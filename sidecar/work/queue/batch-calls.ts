@@ -106,7 +106,10 @@ function pageRefusal(state: DemandState, { id, page }: BatchCall): WorkRefusal |
   const { items = [] } = page ?? {};
   if (items.length === 0) return undefined;
   const byKey = new Map<string | undefined, number>();
-  for (const { fairnessKey } of items) byKey.set(fairnessKey, (byKey.get(fairnessKey) ?? 0) + 1);
+  for (const { options } of items) {
+    const key = options?.fairnessKey;
+    byKey.set(key, (byKey.get(key) ?? 0) + 1);
+  }
   const bytes = items.reduce((sum, { request }) => sum + request.length, 0);
   const growth = { items: items.length, bytes, byKey };
   const never = validateAncestorKeys(state, id, items) ?? validateShare(state, id, growth);
@@ -154,7 +157,7 @@ function validateAncestorKeys({ store }: DemandState, id: string, items: readonl
   let parts = parseBatchId(id);
   for (let level = parts?.level ?? 0; parts !== undefined && level > 0; level--) {
     const { orderingKey: key, batch = "" } = store.byTicket(parts.parentTicket) ?? {};
-    const isShared = key !== undefined && items.some(({ orderingKey }) => orderingKey === key);
+    const isShared = key !== undefined && items.some(({ options }) => options?.orderingKey === key);
     if (isShared) return ancestorKeyRefusal(key);
     parts = parseBatchId(batch);
   }

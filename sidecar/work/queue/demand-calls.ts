@@ -1,7 +1,7 @@
 import type { Add } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { handleBatch } from "./batch-calls.ts";
 import { WaitingAdds, type WaitingAdd } from "./waiting-adds.ts";
-import type { AddOptions, AddOrigin, DemandInput, DemandReply } from "./demand-events.ts";
+import type { AddOrigin, DemandInput, DemandReply } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
 import {
   fullRetryMs,
@@ -12,6 +12,7 @@ import {
   memoryRefusal,
 } from "./queue-full.ts";
 import { optionsOfAdd, validateItem, validateTimes } from "./item-validation.ts";
+import { type AddOptions, optionsMessage } from "../core/add-options.ts";
 import { hasFailedAndWaits, type KnownItem, Item, type ItemInit } from "../core/item.ts";
 import { ticketOf } from "../items/item-snapshot.ts";
 import type { Growth } from "../core/memory-charge.ts";
@@ -21,8 +22,6 @@ import type { ScheduledQueue } from "../items/schedules.ts";
 import { startAfter } from "../items/unique-keys.ts";
 
 type Call<T extends DemandInput["type"]> = Extract<DemandInput, { readonly type: T }>;
-
-const defaultPriority = 4;
 
 /** Handles the calls that add items to a queue. item-changes.ts has those that change items. */
 export class DemandCalls {
@@ -47,12 +46,13 @@ export class DemandCalls {
   add(input: Call<"add">, nowMs: number): void {
     const { call, request, ticket, contractTag = 0 } = input;
     const options = this.#withDelay(input.options);
-    if (options.origin !== undefined && this.#replyToRepeat(call, options.origin)) return;
+    const origin = input.caller?.origin;
+    if (origin !== undefined && this.#replyToRepeat(call, origin)) return;
     const { queue } = this.#state.options;
     const refusal =
       input.refusal ??
       this.#state.closedRefusal ??
-      validateItem(request, input.options, queue) ??
+      validateItem(request, input.options, queue, origin) ??
       (options === input.options ? undefined : validateTimes(options));
     if (refusal !== undefined) {
       this.#refuse(call, refusal);
@@ -62,6 +62,7 @@ export class DemandCalls {
       calls: [call],
       request,
       options,
+      origin,
       contractTag,
       ticket,
       receivedAtMs: nowMs,
@@ -181,18 +182,17 @@ export class DemandCalls {
 
   #replace(item: Item, add: WaitingAdd, lifetimeMs: number, nowMs: number): void {
     const { request, contractTag, receivedAtMs, options } = add;
-    const { traceparent = "", maxAttempts } = options;
     const deadlineAtMs = receivedAtMs + lifetimeMs;
     const { debounce, readyAtMs } = startAfter(timesOf(add), item);
-    const times = { deadlineAtMs, lifetimeMs, debounce, scheduledEpochMs: options.runAtEpochMs };
-    const replacement = { request, contractTag, traceparent, maxAttempts, ...times };
+    const replacement = { request, contractTag, options, deadlineAtMs, lifetimeMs, debounce };
     this.#state.store.replace(item, replacement, readyAtMs, nowMs);
     this.#replyWithExisting(add, item, nowMs);
   }
 
   /** Gives an add the ticket of the item that has its unique key. */
   #replyWithExisting(add: WaitingAdd, item: Item, nowMs: number): void {
-    const { origin, kind, idempotencyKey: key } = add.options;
+    const { origin, options } = add;
+    const { kind, idempotencyKey: key } = options;
     // Without its key or a receipt, a repeat of this add could overwrite a later request.
     if (key !== undefined) {
       const digest = this.#digestOf(add);
@@ -204,7 +204,7 @@ export class DemandCalls {
   }
 
   #accept(add: WaitingAdd, nowMs: number, batch?: string): Item {
-    const { options } = add;
+    const { options, origin } = add;
     const { deadlineMs: defaultDeadlineMs = Infinity } = this.#state.options.queue;
     const { delayMs = 0, deadlineMs = delayMs + defaultDeadlineMs } = options;
     const replaced = this.#replaceable(add);
@@ -217,28 +217,20 @@ export class DemandCalls {
       sequence,
       ticket: add.ticket ?? this.#state.tickets.write(sequence),
       hasForeignTicket: add.ticket !== undefined,
-      priority: options.priority ?? defaultPriority,
+      options: optionsMessage(options),
       createdAtMs: Math.round(add.receivedAtMs),
       deadlineAtMs: add.receivedAtMs + deadlineMs,
       lifetimeMs: deadlineMs,
-      orderingKey: options.orderingKey,
-      fairnessKey: options.fairnessKey,
-      uniqueKey: options.uniqueKey,
-      kind: options.kind,
       batch,
-      maxAttempts: options.maxAttempts,
-      scheduledEpochMs: options.runAtEpochMs,
       debounce: options.uniqueKey === undefined ? undefined : startAfter(timesOf(add)).debounce,
-      idempotencyKey: options.idempotencyKey,
       digest: options.idempotencyKey === undefined ? "" : this.#digestOf(add),
-      traceparent: options.traceparent ?? "",
       contractTag: add.contractTag,
     };
     const item = new Item(init, add.request);
     this.#state.store.add(item, add.receivedAtMs + delayMs, nowMs);
-    if (options.origin !== undefined) {
+    if (origin !== undefined) {
       const slot = { sequence, isDetached: false };
-      this.#state.store.receipts.add(options.origin, item.ticket, slot, nowMs);
+      this.#state.store.receipts.add(origin, item.ticket, slot, nowMs);
     }
     this.#state.counters.added += 1;
     const key = options.idempotencyKey ?? options.orderingKey ?? options.uniqueKey;
@@ -272,7 +264,8 @@ export class DemandCalls {
    * @returns true if a reply was sent.
    */
   #replyToDuplicate(add: WaitingAdd, nowMs: number): boolean {
-    const { kind, idempotencyKey: key, origin } = add.options;
+    const { origin, options } = add;
+    const { kind, idempotencyKey: key } = options;
     if (key === undefined) return false;
     const { store, tickets } = this.#state;
     const item = store.byKey(kind, key);

@@ -11,6 +11,7 @@ import type { ItemFilter } from "../items/item-filter.ts";
 import type { ItemInfo, ItemState, SystemCode } from "../core/item.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
+import type { AddOptions } from "../core/add-options.ts";
 
 /** The node at the other end of a channel, as authenticated by the connection. */
 export interface WorkPeer {
@@ -30,39 +31,8 @@ export interface AddOrigin {
   readonly isRepeat: boolean;
 }
 
-/** The options of an add. Durations count from now. */
-export interface AddOptions {
-  /**
-   * Adds with the same key get the same ticket while the item or its outcome is retained, and
-   * within `retention.keys`. 1 … 256 characters.
-   */
-  readonly idempotencyKey?: string;
-  /** 0 … 9, where 9 is the most urgent. The default is 4. */
-  readonly priority?: number;
-  /** The item is not granted before this delay has passed. 0 … 366 days. */
-  readonly delayMs?: number;
-  /** Instead of `delayMs`: the queue turns it into a delay when the add arrives. */
-  readonly runAtEpochMs?: number;
-  /** The item ends as `expired` after this time. 1 ms … 7 days more than its delay. */
-  readonly deadlineMs?: number;
-  /** Items with the same key run one at a time, in the order of adding. 1 … 256 characters. */
-  readonly orderingKey?: string;
-  /** Within a priority, keys take turns. Items without one share a key. 1 … 256 characters. */
-  readonly fairnessKey?: string;
-  /**
-   * If an item with this key waits, also for a retry, the add gets its ticket, and replaces its
-   * request, kind, `maxAttempts`, delay, deadline and trace context. Its priority and other keys
-   * stay. 1 … 256 characters.
-   */
-  readonly uniqueKey?: string;
-  /** With a unique key: if an item has it and waits or runs, the add only gets its ticket. */
-  readonly keepExisting?: boolean;
-  /** A label for workers and filters. 1 … 64 letters, digits and `_-.:/`. */
-  readonly kind?: string;
-  /** Instead of the Demand's `retry.maxAttempts`. 1 … 100. */
-  readonly maxAttempts?: number;
-  /** W3C trace context, at most 256 characters. */
-  readonly traceparent?: string;
+/** Describes who makes an add. Unlike the options, it does not become a part of the item. */
+export interface AddCaller {
   /** Makes the add safe to repeat. If absent, each call creates an item. */
   readonly origin?: AddOrigin;
   /** Nobody at the adding pod awaits the outcome, so no pod remembers the ticket for it. */
@@ -124,6 +94,7 @@ export type DemandInput =
       readonly call: number;
       readonly request: Uint8Array;
       readonly options: AddOptions;
+      readonly caller?: AddCaller;
       /** The `contractTagOf` the contract that `request` was checked against, if any. */
       readonly contractTag?: number;
       /** The ticket of a forwarded add, made by the pod that adds. The default is a new one. */

@@ -95,7 +95,7 @@ function grant(state: DemandState, { item, channel, nowMs }: Grant): Delivery {
     ticket: item.ticket,
     request: item.request,
     attempt: allFailures(item) + item.interrupted + 1,
-    traceparent: item.traceparent,
+    traceparent: item.options?.traceparent ?? "",
     contractTag: item.contractTag,
     createdEpochMs: item.createdEpochMs,
   };
@@ -106,7 +106,8 @@ function grant(state: DemandState, { item, channel, nowMs }: Grant): Delivery {
   if (attemptsLeft(item, state.options.retry) <= 1) delivery.isLastAttempt = true;
   if (item.run > 1) delivery.run = item.run;
   if (item.holds > 0) delivery.holds = item.holds;
-  if (item.scheduledEpochMs !== undefined) delivery.scheduledEpochMs = item.scheduledEpochMs;
+  const runAtEpochMs = item.options?.runAtEpochMs;
+  if (runAtEpochMs !== undefined) delivery.scheduledEpochMs = runAtEpochMs;
   if (item.kind !== undefined) delivery.kind = item.kind;
   if (item.batch !== undefined) delivery.batch = item.batch;
   if (checkpointBytes(item) > 0) delivery.checkpoint = item.checkpoint?.data;

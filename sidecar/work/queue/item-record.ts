@@ -15,6 +15,7 @@ import {
   type Attempt,
   type AttemptError,
   type Checkpoint,
+  type EndedItem,
   Item,
   type ItemInfo,
   itemStates,
@@ -24,6 +25,7 @@ import {
 import { endedAttempts, truncateAttempts } from "../items/item-attempts.ts";
 import { ticketOf } from "../items/item-snapshot.ts";
 import { clampCount, wrapNumber } from "../core/item-counters.ts";
+import { defaultPriority, optionsMessage } from "../core/add-options.ts";
 
 const noBytes = new Uint8Array(0);
 
@@ -40,7 +42,7 @@ export function toRecord(
     $typeName: "spillway.queues.v1.Item",
     ticket: ticketOf(item, tickets),
     state: item.state,
-    priority: item.priority,
+    options: item instanceof Item ? item.options : optionsOfEnded(item),
     run: item.run,
     position: item.position,
     acquired: item.acquired,
@@ -48,10 +50,8 @@ export function toRecord(
     digest: item.digest,
     createdMsAgo: nowMs - item.createdAtMs,
     createdEpochMs: item.createdEpochMs,
-    idempotencyKey: item.idempotencyKey,
     outcome: item.outcome && outcomeToRecord(item.outcome),
     request: item.request ?? noBytes,
-    traceparent: pending?.traceparent ?? "",
     delivery: pending?.delivery ?? 0,
     interrupted: pending?.interrupted ?? 0,
     errors: attempts.errors,
@@ -60,9 +60,6 @@ export function toRecord(
     durationMs: attempts.durationMs,
     readyInMs: pending?.state === "delayed" ? pending.delayedUntilMs - nowMs : 0,
     readyMsAgo: pending === undefined ? 0 : nowMs - readyAtMs(pending, nowMs),
-    orderingKey: item.orderingKey,
-    fairnessKey: item.fairnessKey,
-    uniqueKey: item.uniqueKey,
     deadlineInMs: pending && finite(pending.deadlineAtMs - nowMs),
     lifetimeMs: pending && finite(pending.lifetimeMs),
     producerId: receipt?.producerId ?? "",
@@ -73,10 +70,7 @@ export function toRecord(
     isRetryDelay: pending?.isRetryDelay || undefined,
     isSleepDelay: pending?.isSleepDelay || undefined,
     isSuperseded: pending?.isSuperseded || undefined,
-    scheduleEpochMs: pending?.scheduledEpochMs,
-    kind: item.kind,
     batch: item.batch,
-    maxAttempts: pending?.maxAttempts,
     checkpoint: item.checkpoint && checkpointToRecord(item.checkpoint, nowMs),
     debounce: pending?.debounce && {
       $typeName: "spillway.queues.v1.Debounce",
@@ -86,6 +80,19 @@ export function toRecord(
       changedMsAgo: nowMs - pending.debounce.changedAtMs,
     },
   };
+}
+
+/** An ended item retains only the options that people and filters read. */
+function optionsOfEnded(item: EndedItem): ItemRecord["options"] {
+  return optionsMessage({
+    $typeName: "spillway.app.v1.AddOptions",
+    priority: item.priority === defaultPriority ? undefined : item.priority,
+    kind: item.kind,
+    idempotencyKey: item.idempotencyKey,
+    orderingKey: item.orderingKey,
+    fairnessKey: item.fairnessKey,
+    uniqueKey: item.uniqueKey,
+  });
 }
 
 /** An item without a rank has not begun to wait. It does so at the end of its delay. */
@@ -128,21 +135,13 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
       ticket: record.ticket,
       hasForeignTicket: true,
       digest: record.digest,
-      priority: Math.min(9, record.priority),
+      options: record.options,
       createdAtMs: Math.round(nowMs - clampMs(record.createdMsAgo)),
       deadlineAtMs:
         record.deadlineInMs === undefined ? Infinity : nowMs + clampMs(record.deadlineInMs),
       lifetimeMs: record.lifetimeMs ?? Infinity,
-      orderingKey: record.orderingKey,
-      fairnessKey: record.fairnessKey || undefined,
-      uniqueKey: record.uniqueKey,
-      kind: record.kind,
       batch: record.batch,
-      maxAttempts: record.maxAttempts,
-      idempotencyKey: record.idempotencyKey,
-      traceparent: record.traceparent,
       contractTag: record.contractTag,
-      scheduledEpochMs: record.scheduleEpochMs,
       debounce: record.debounce && {
         longestMs: record.debounce.longestMs,
         firstAtMs: nowMs - clampMs(record.debounce.firstMsAgo),

@@ -10,10 +10,11 @@ import {
   validateNumber,
   validateString,
 } from "../core/field-validation.ts";
-import type { AddOptions, AddOrigin } from "./demand-events.ts";
+import type { AddOrigin } from "./demand-events.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
 import { largestPayloadBytes, maxDelayMs, maxDurationMs, maxEpochMs } from "../core/limits.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
+import { type AddOptions, noOptions, optionChars } from "../core/add-options.ts";
 
 /** The most that `maxAttempts` may be, in a Demand and in an add. */
 export const maxAttemptsLimit = 100;
@@ -23,22 +24,11 @@ const maxProducerIdLength = 64;
 /** The bytes that the options of one item may take in a message. */
 const itemOverheadBytes = 64;
 
-/** The options of a program's add, without those that its stream supplies. */
-export function optionsOfAdd(add: Add): AddOptions {
-  return {
-    idempotencyKey: add.idempotencyKey,
-    orderingKey: add.orderingKey,
-    fairnessKey: add.fairnessKey,
-    uniqueKey: add.uniqueKey,
-    keepExisting: add.keepExisting || undefined,
-    kind: add.kind,
-    maxAttempts: add.maxAttempts,
-    priority: add.priority,
-    delayMs: numberOf(add.delayMs),
-    runAtEpochMs: numberOf(add.runAtEpochMs),
-    deadlineMs: numberOf(add.deadlineMs),
-    traceparent: add.traceparent === undefined ? undefined : validTraceparent(add.traceparent),
-  };
+/** The options of a program's add. A malformed trace context is dropped. */
+export function optionsOfAdd({ options }: Add): AddOptions {
+  if (options === undefined) return noOptions;
+  const traceparent = validTraceparent(options.traceparent);
+  return traceparent === options.traceparent ? options : { ...options, traceparent };
 }
 
 /** @returns why the item is invalid, or undefined. Free capacity is not checked here. */
@@ -46,6 +36,7 @@ export function validateItem(
   request: Uint8Array,
   options: AddOptions,
   limits: Pick<DemandOptions["queue"], "maxPayloadBytes" | "maxBytes">,
+  origin?: AddOrigin,
 ): WorkRefusal | undefined {
   const maxBytes = Math.min(limits.maxPayloadBytes, limits.maxBytes);
   if (request.length > maxBytes) {
@@ -67,7 +58,7 @@ export function validateItem(
     invalid(validateKind(options.kind)) ??
     validateNumber("maxAttempts", options.maxAttempts, 1, maxAttemptsLimit) ??
     validateString("traceparent", options.traceparent) ??
-    (options.origin && validateOrigin(options.origin))
+    (origin && validateOrigin(origin))
   );
 }
 
@@ -99,10 +90,8 @@ export function validateBatchCall(
 /** An upper bound on the size of a page in a message, without its id and cursor. */
 export function pageBytes(items: readonly Add[]): number {
   let bytes = 0;
-  for (const add of items) {
-    const { request, kind = "", orderingKey = "", fairnessKey = "", traceparent = "" } = add;
-    const length = kind.length + orderingKey.length + fairnessKey.length + traceparent.length;
-    bytes += itemOverheadBytes + request.length + 3 * length;
+  for (const { request, options } of items) {
+    bytes += itemOverheadBytes + request.length + 3 * optionChars(options);
   }
   return bytes;
 }
@@ -202,8 +191,4 @@ function validateKeyPair(options: AddOptions): WorkRefusal | undefined {
     "An item cannot have both uniqueKey and orderingKey, because a replaced request would " +
     "overtake others. Leave out orderingKey: items of one unique key run one at a time too.";
   return { code: "INVALID_ARGUMENT", detail };
-}
-
-function numberOf(value: bigint | undefined): number | undefined {
-  return value === undefined ? undefined : Number(value);
 }

@@ -88,10 +88,8 @@ export class Paging {
     const item = uniqueKeys.replaceable(add);
     if (item === undefined || item.sequence === given.runningSequence) return undefined;
     const { debounce, readyAtMs } = startAfter(timesOf(add, given), item);
-    const { request, contractTag, traceparent, maxAttempts } = add;
-    const { deadlineAtMs, lifetimeMs, scheduledEpochMs } = add;
-    const times = { deadlineAtMs, lifetimeMs, scheduledEpochMs, debounce };
-    const replacement = { request, contractTag, traceparent, maxAttempts, ...times };
+    const { request, contractTag, options, deadlineAtMs, lifetimeMs } = add;
+    const replacement = { request, contractTag, options, deadlineAtMs, lifetimeMs, debounce };
     store.replace(item, replacement, readyAtMs, nowMs);
     this.#reviewWaiting(item, given.problem, nowMs);
     return item.sequence;
@@ -188,6 +186,6 @@ export class Paging {
 
 /** The row of an add has not changed since it was made, so its record has the whole delay. */
 function timesOf(add: Item, { record, recordedAtMs }: Omit<RestoredRecord, "sequence">) {
-  const hasRunAt = add.scheduledEpochMs !== undefined;
+  const hasRunAt = add.options?.runAtEpochMs !== undefined;
   return { addedAtMs: recordedAtMs, delayMs: Math.round(record.readyInMs), hasRunAt };
 }

@@ -222,7 +222,7 @@ export class Settler {
 
 /** How many more attempts may fail before the item is dead, unless they make progress. */
 export function attemptsLeft(item: Item, retry: DemandOptions["retry"]): number {
-  const maxAttempts = item.maxAttempts ?? retry.maxAttempts;
+  const maxAttempts = item.options?.maxAttempts ?? retry.maxAttempts;
   return Math.min(maxAttempts - item.failed, maxFailures - allFailures(item));
 }
 

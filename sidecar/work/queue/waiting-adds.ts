@@ -1,6 +1,6 @@
-import type { AddOptions } from "./demand-events.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
 import type { AddId } from "../items/receipts.ts";
+import type { AddOptions } from "../core/add-options.ts";
 
 /** An add that waits for capacity. */
 export interface WaitingAdd {
@@ -8,6 +8,7 @@ export interface WaitingAdd {
   calls: number[];
   readonly request: Uint8Array;
   readonly options: AddOptions;
+  readonly origin?: AddId;
   readonly contractTag: number;
   readonly ticket?: string | undefined;
   readonly receivedAtMs: number;
@@ -39,7 +40,7 @@ export class WaitingAdds {
    */
   attachRepeat(call: number, { producerId, number }: AddId): boolean {
     for (const add of this.#waiting) {
-      const { origin } = add.options;
+      const { origin } = add;
       if (origin?.number !== number || origin.producerId !== producerId) continue;
       add.calls.push(call);
       this.#byCall.set(call, add);

@@ -18,6 +18,7 @@ import { Followers } from "./followers.ts";
 import type { Outgoing } from "./pod-events.ts";
 import { inMessages } from "./pod-messages.ts";
 import type { ReplicaLog } from "./replica-log.ts";
+import { noOptions } from "../core/add-options.ts";
 
 /** The sender of a lookup replaces this with its own reason. */
 const noReceipt: WorkRefusal = { code: "INVALID_ARGUMENT", detail: "The add has no ticket." };
@@ -230,22 +231,9 @@ export class ForwardedAdds {
 
 function addInput(add: ForwardedAdd, call: number, refusal: WorkRefusal | undefined): DemandInput {
   const { request, ticket, contractTag, producerId, confirmedThrough, isRepeat } = add;
-  const options = {
-    origin: { producerId, number: add.addNumber, confirmedThrough, isRepeat },
-    idempotencyKey: add.idempotencyKey,
-    orderingKey: add.orderingKey,
-    fairnessKey: add.fairnessKey,
-    uniqueKey: add.uniqueKey,
-    keepExisting: add.keepExisting,
-    kind: add.kind,
-    maxAttempts: add.maxAttempts,
-    priority: add.priority,
-    delayMs: add.delayMs,
-    runAtEpochMs: add.runAtEpochMs,
-    deadlineMs: add.deadlineMs,
-    traceparent: add.traceparent,
-  };
-  return { type: "add", call, request, options, ticket, contractTag, refusal };
+  const origin = { producerId, number: add.addNumber, confirmedThrough, isRepeat };
+  const options = add.options ?? noOptions;
+  return { type: "add", call, request, options, caller: { origin }, ticket, contractTag, refusal };
 }
 
 function takeResults(sender: Sender, nowMs: number): Outgoing[] {

@@ -29,6 +29,7 @@ import type { WorkRefusal, WorkRefusalCode } from "../core/refusal.ts";
 import type { Tickets } from "../core/ticket.ts";
 import type { QueuePodEffect } from "./pod-events.ts";
 import { inMessages } from "./pod-messages.ts";
+import { optionsMessage } from "../core/add-options.ts";
 
 /** An add that the primary has not responded to in this time is refused with QUEUE_AWAY. */
 const responseTimeoutMs = 20_000;
@@ -115,17 +116,16 @@ export class Forwarder {
 
   add(input: Extract<DemandInput, { readonly type: "add" }>, nowMs: number): void {
     const { call, request, options } = input;
+    const { origin, waiter, withoutOutcome = false } = input.caller ?? {};
     const { queue } = this.#components.options();
-    const refusal = input.refusal ?? validateItem(request, options, queue);
-    const isFinal = refusal !== undefined && options.origin?.isRepeat !== true;
+    const refusal = input.refusal ?? validateItem(request, options, queue, origin);
+    const isFinal = refusal !== undefined && origin?.isRepeat !== true;
     const atOnce = isFinal ? refusal : this.#overLimit(request.length, queue.maxWaitingBytes);
     if (atOnce !== undefined) {
       this.#emit({ type: "reply", call, reply: { kind: "refused", refusal: atOnce } });
       return;
     }
     this.#lastNumber += 1;
-    const { origin, waiter } = options;
-    const sent: typeof options = refusal === undefined ? options : {};
     const message: ForwardedAdd = {
       $typeName: "spillway.queues.v1.ForwardedAdd",
       number: this.#lastNumber,
@@ -137,19 +137,8 @@ export class Forwarder {
       confirmedThrough: origin?.confirmedThrough ?? this.#confirmedThrough,
       isRepeat: origin?.isRepeat ?? false,
       isLookup: refusal !== undefined,
-      idempotencyKey: sent.idempotencyKey,
-      orderingKey: sent.orderingKey,
-      fairnessKey: sent.fairnessKey,
-      uniqueKey: sent.uniqueKey,
-      keepExisting: sent.keepExisting,
-      kind: sent.kind,
-      maxAttempts: sent.maxAttempts,
-      priority: sent.priority,
-      delayMs: sent.delayMs,
-      runAtEpochMs: sent.runAtEpochMs,
-      deadlineMs: sent.deadlineMs,
-      traceparent: sent.traceparent,
-      withoutOutcome: options.withoutOutcome ?? false,
+      options: refusal === undefined ? optionsMessage(options) : undefined,
+      withoutOutcome,
     };
     const pending = { call, message, waiter, refusal, timeoutAtMs: nowMs + responseTimeoutMs };
     this.#pending.set(message.number, pending);

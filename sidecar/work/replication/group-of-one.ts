@@ -24,11 +24,11 @@ interface OwnQueue {
 export function takeAsGroupOfOne(own: OwnQueue, input: QueuePodInput, nowMs: number): boolean {
   const { queue, log, outbox } = own;
   if (input.type === "add") {
-    const { call, request, options } = input;
+    const { call, request, caller } = input;
     const refusal = log?.admit(request.length, nowMs);
     // The reply must not wait for that disk. Only a repeat may already have its item.
     if (refusal === undefined) queue.take(input, nowMs);
-    else if (options.origin?.isRepeat === true) queue.take({ ...input, refusal }, nowMs);
+    else if (caller?.origin?.isRepeat === true) queue.take({ ...input, refusal }, nowMs);
     else outbox.push({ type: "reply", call, reply: { kind: "refused", refusal } });
   } else if (input.type === "addCancelled" || input.type === "drain" || input.type === "close") {
     if (input.type === "close") log?.close();

@@ -311,7 +311,10 @@ function share(sequence: number, old: Snapshot["items"], items: Snapshot["items"
   }
   record.request = before.record.request;
   const isConstant = record.state === "key" || record.state === "receipt";
-  const isSame = isConstant && identifying.every((it) => record[it] === before.record[it]);
+  const isSame =
+    isConstant &&
+    record.options?.idempotencyKey === before.record.options?.idempotencyKey &&
+    identifying.every((it) => record[it] === before.record[it]);
   // The ticket of a key's record is its primary's, and means nothing.
   if (isSame && (record.state === "key" || record.ticket === before.record.ticket)) {
     items.set(sequence, before);
@@ -320,7 +323,7 @@ function share(sequence: number, old: Snapshot["items"], items: Snapshot["items"
 }
 
 /** The fields that tell one key or receipt from another. */
-const identifying = ["state", "idempotencyKey", "receiptFor", "producerId", "addNumber"] as const;
+const identifying = ["state", "receiptFor", "producerId", "addNumber"] as const;
 
 function hasSameBytes(one: Uint8Array, other: Uint8Array): boolean {
   if (one.length !== other.length) return false;

@@ -6,7 +6,8 @@ import type { DemandReport } from "../../reports/demand-report.ts";
 import type { ResolvedContract } from "../../contract/contract.ts";
 import type { PulledItem, Settlement } from "../provider/capability-events.ts";
 import type { ItemFilter } from "../items/item-filter.ts";
-import type { AddOptions, BulkSlice } from "../queue/demand-events.ts";
+import type { AddOptions } from "../core/add-options.ts";
+import type { AddCaller, BulkSlice } from "../queue/demand-events.ts";
 import type { ItemInfo, ItemState } from "../core/item.ts";
 import type { NotReadyReason } from "../core/not-ready-reason.ts";
 import type { ItemPage } from "../core/snapshot.ts";
@@ -16,9 +17,16 @@ import type { Call, CallResult } from "./calls.ts";
 export type { ExplanationView } from "./calls.ts";
 export type { PulledItem, Settlement } from "../provider/capability-events.ts";
 export type { ItemFilter } from "../items/item-filter.ts";
-export type { AddOptions, Bulk } from "../queue/demand-events.ts";
+export type { AddOptions } from "../core/add-options.ts";
+export type { Bulk } from "../queue/demand-events.ts";
 export type { ApplicationErrorInfo, ItemInfo, ItemState, Outcome } from "../core/item.ts";
 export type { NotReadyReason } from "../core/not-ready-reason.ts";
+
+/** The caller of an add at this pod. */
+export interface LocalCaller extends AddCaller {
+  /** Withdraws an add that waits for capacity. */
+  readonly signal?: AbortSignal;
+}
 
 /** Both clocks, read at the same moment. Items have monotonic times, and responses have dates. */
 export interface ClockReadings {
@@ -99,10 +107,10 @@ export interface ProducerService {
   /** Completes a report of `demands` or `demand` with the numbers of its primary, if it has one. */
   describe(own: DemandReport): Promise<DemandReport>;
   /**
-   * Adds an item. With overflow `wait`, it resolves when the queue has capacity or `signal` aborts.
+   * Adds an item. With overflow `wait`, it resolves when the queue has capacity.
    * The caller must have checked `request` against the Demand's current contract.
    *
-   * A repeat (`options.origin`) gets the ticket of its first add. Its `state` is then
+   * A repeat (`caller.origin`) gets the ticket of its first add. Its `state` is then
    * meaningless: read the item. If the primary does not respond for 20 s, or the queue closes
    * first, the refusal is QUEUE_AWAY, which means that the item may exist. Other refusals
    * include UNKNOWN_DEMAND, QUEUE_FULL, PAYLOAD_TOO_LARGE, IDEMPOTENCY_CONFLICT and DRAINING.
@@ -111,7 +119,7 @@ export interface ProducerService {
     demand: string,
     request: Uint8Array,
     options: AddOptions,
-    signal?: AbortSignal,
+    caller?: LocalCaller,
   ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>>;
   /** Runs any other call of a producer, at the pod that has its queue. See calls.ts. */
   call<C extends Call>(call: C): Promise<CallResult<C["case"]>>;

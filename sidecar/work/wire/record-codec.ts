@@ -48,6 +48,12 @@ function hasValidTimes(attempt: Pick<Item, "startedMsAgo" | "durationMs">): bool
   return isTime(attempt.startedMsAgo) && isTime(attempt.durationMs);
 }
 
+/** No option is longer than a key, whose characters may be surrogate pairs. */
+function isValidOption(value: unknown): boolean {
+  if (typeof value === "string") return value.length <= 2 * maxKeyLength;
+  return typeof value !== "number" || isTime(value);
+}
+
 export function isValidRecord({ sequence, item }: QueueRecord): boolean {
   return isCounter(Number(sequence)) && (item === undefined || isValidItem(item));
 }
@@ -57,18 +63,16 @@ export function isValidRecord({ sequence, item }: QueueRecord): boolean {
  * close the connection, and an invalid ticket the channel.
  */
 function canBeForwarded(item: Item): boolean {
-  const { ticket, state, digest, traceparent, orderingKey, idempotencyKey } = item;
-  const { producerId, worker, schedule, fairnessKey, uniqueKey, batch } = item;
-  const strings = [state, digest, traceparent, producerId, worker, schedule, item.kind];
-  const keys = [orderingKey, idempotencyKey, fairnessKey, uniqueKey, batch];
+  const { ticket, state, digest, producerId, worker, schedule, batch, options } = item;
+  const strings = [state, digest, producerId, worker, schedule];
   const { kind } = item.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (
     isTicket(ticket) &&
     (item.receiptFor === "" || isTicket(item.receiptFor)) &&
     strings.every((text = "") => text.length <= maxTextLength) &&
-    // A character may be a surrogate pair.
-    keys.every((key = "") => key.length <= 2 * maxKeyLength) &&
+    isValidOption(batch) &&
+    (options === undefined || Object.values(options).every(isValidOption)) &&
     countErrorChars(item) <= maxErrorChars &&
     (item.batchState?.cursor?.length ?? 0) <= batchLimits.cursorLength &&
     Math.max(item.request.length + (item.checkpoint?.data.length ?? 0), resultBytes) <=

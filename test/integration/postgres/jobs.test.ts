@@ -59,7 +59,10 @@ function producer(demand: Name, node = "a") {
     call,
     /** Without `next`, the page seals its batch. */
     page: (id: string, number: number, items: Json[], next?: string) =>
-      call("batch", { id, page: { number, next, items: items.map((it) => ({ request, ...it })) } }),
+      call("batch", {
+        id,
+        page: { number, next, items: items.map((options) => ({ request, options })) },
+      }),
     list: async (filter: Json) => (await call("list", { filter, limit: 100 })).items,
     /** @returns the number of items in all slices. */
     bulk: async (action: string, filter: Json, more: Json = {}): Promise<number> => {
@@ -135,7 +138,10 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
   test("both sorts of add carry a kind and a limit of attempts", async () => {
     const [{ stream }, { next, settle }] = [producer("kinds"), worker("kinds")];
     await add("kinds", 1, "kind => 'resize', max_attempts => 1");
-    stream.send({ case: "add", value: { number: 1n, request, kind: "crop", maxAttempts: 1 } });
+    stream.send({
+      case: "add",
+      value: { number: 1n, request, options: { kind: "crop", maxAttempts: 1 } },
+    });
     const items = [await next(), await next()];
     expect(items).toMatchObject(["resize", "crop"].map((kind) => ({ kind, isLastAttempt: true })));
     settle(items[0], completion);

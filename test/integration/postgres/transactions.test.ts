@@ -22,7 +22,8 @@ async function takeRows(): Promise<Json[]> {
   const { rows } = await server.poolOf("shop").query(
     `with gone as (delete from spillway.items returning *)
     select spillway.ticket('mails', id, secret) as ticket, convert_from(request, 'UTF8')::json as request,
-      kind, max_attempts, priority, fairness_key, ordering_key, idempotency_key, unique_key, keeps_existing,
+      options -> 'maxAttempts' as max_attempts,
+      kind, priority, fairness_key, ordering_key, idempotency_key, unique_key, keeps_existing,
       round(date_part('epoch', ready_at - recorded_at) / 60) as delay_minutes,
       round(date_part('epoch', deadline_at - recorded_at) / 60) as deadline_minutes
     from gone order by id`,

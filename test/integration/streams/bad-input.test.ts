@@ -134,11 +134,12 @@ test("each add and watch gets one response and one outcome, for any command sequ
   const { ticket } = await rig.producer().read().send(add(1)).nth("added");
   rig.completeAll();
   const tickets = fc.oneof(texts, fc.constantFrom(ticket, `${ticket}0`, ticket.slice(0, -1)));
-  const fields = { repeat: fc.boolean(), confirmedThrough: uint64, traceparent: texts };
-  const times = { priority: uint32, delayMs: uint64, deadlineMs: uint64, runAtEpochMs: uint64 };
+  const ms = fc.oneof(uint64.map(Number), fc.double());
+  const times = { priority: uint32, delayMs: ms, deadlineMs: ms, runAtEpochMs: ms };
   const keys = { idempotencyKey: texts, orderingKey: texts };
+  const options = fc.record({ ...times, ...keys, traceparent: texts }, optional);
   const anyAdd = fc.record(
-    { number: uint64, request: payloads, ...fields, ...times, ...keys },
+    { number: uint64, request: payloads, repeat: fc.boolean(), confirmedThrough: uint64, options },
     { requiredKeys: ["number", "request"] },
   );
   const commands = fc.oneof(

@@ -52,8 +52,8 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     name: "key-is-not-restored",
     checker: "one-ticket",
     file: "sidecar/work/queue/item-record.ts",
-    from: "      idempotencyKey: record.idempotencyKey,\n",
-    to: "",
+    from: "options: record.options,",
+    to: "options: { ...record.options, idempotencyKey: undefined },",
   },
   {
     name: "retained-key-is-not-restored",

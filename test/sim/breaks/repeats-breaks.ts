@@ -20,7 +20,7 @@ export const repeatsBreaks: readonly SourceBreak[] = [
     name: "full-disk-refuses-a-repeat",
     checker: "one-item",
     file: "sidecar/work/replication/group-of-one.ts",
-    from: "options.origin?.isRepeat === true",
+    from: "caller?.origin?.isRepeat === true",
     to: "false",
   },
   {

@@ -241,9 +241,11 @@ function pageOf({ children }: Member, { pages, cursor = "0", fence }: Batch, siz
   const end = Number(cursor) + size;
   const items = children.slice(Number(cursor), end).map((child) => ({
     request: requestOf(child),
-    kind: child.fate,
-    ...(child.fate === "doomed" && { delayMs: BigInt(hourMs) }),
-    ...(child.fate === "late" && { deadlineMs: 3_000n }),
+    options: {
+      kind: child.fate,
+      ...(child.fate === "doomed" && { delayMs: hourMs }),
+      ...(child.fate === "late" && { deadlineMs: 3_000 }),
+    },
   }));
   return { number: pages, fence, items, next: end < children.length ? String(end) : undefined };
 }

@@ -48,8 +48,9 @@ export class ReplicatedQueue implements JobsQueue {
     if (pods.length === 0) return;
     const pod = random.pick(pods);
     const idempotencyKey = `parent-${parent.number}`;
-    const options = { kind: parent.fate, idempotencyKey, withoutOutcome: true };
-    const input = { type: "add", request: requestOf(parent), options } as const;
+    const options = { kind: parent.fate, idempotencyKey };
+    const caller = { withoutOutcome: true };
+    const input = { type: "add", request: requestOf(parent), options, caller } as const;
     pod.run(() => pod.call(input, ({ kind }) => kind === "added" && again()));
   }
 

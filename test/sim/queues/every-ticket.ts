@@ -157,7 +157,7 @@ export class EveryTicket implements Watcher {
   }
 
   #checkKey(demand: ObservedDemand, sequence: number, known: KnownTicket): void {
-    const { kind = "no kind", idempotencyKey } = demand.queue.record(sequence, 0) ?? {};
+    const { kind = "no kind", idempotencyKey } = demand.queue.record(sequence, 0)?.options ?? {};
     if (idempotencyKey === undefined) return;
     const key = `${idempotencyKey} of ${kind}`;
     const { keys } = this.#queueOf(demand);

@@ -34,8 +34,8 @@ export class KeyOrder implements Watcher {
 
   #began({ node, queue }: ObservedDemand, sequence: number): void {
     const record = queue.record(sequence, 0);
-    if (record?.orderingKey === undefined) return;
-    const key = `${node.nodeId} ${queue.name} ${record.orderingKey}`;
+    if (record?.options?.orderingKey === undefined) return;
+    const key = `${node.nodeId} ${queue.name} ${record.options.orderingKey}`;
     const { ticket, run } = record;
     const keyed = { ticket, run, previous: this.#latest.get(key) };
     this.#latest.set(key, keyed);

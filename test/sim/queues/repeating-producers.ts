@@ -115,7 +115,7 @@ export class RepeatingProducers implements Watcher {
     const call = this.#lastCall;
     this.#calls.set(call, [producer, connection, request]);
     connection.calls.set(call, number);
-    tell(connection.node, { type: "add", call, request, options: { origin } });
+    tell(connection.node, { type: "add", call, request, options: {}, caller: { origin } });
   }
 }
 

@@ -153,18 +153,20 @@ export class SimPod extends ConnectedPod {
   add(job: Job, isRepeat: boolean): void {
     const { idempotencyKey, orderingKey, producerId } = job;
     const origin = { number: job.number + 1, confirmedThrough: 0, isRepeat };
-    const options = {
+    const caller = {
       ...(producerId !== undefined && { origin: { producerId, ...origin } }),
+      withoutOutcome: this.#dependencies.watchesLate,
+    };
+    const options = {
       ...(idempotencyKey !== undefined && { idempotencyKey }),
       ...(job.number % 2 === 1 && { kind: "odd" }),
       ...(orderingKey !== undefined && { orderingKey }),
-      withoutOutcome: this.#dependencies.watchesLate,
     };
     this.#lastNumber += 1;
     this.#calls.set(this.#lastNumber, this.#dependencies.promises.addBegan(job, this));
     const request = new Uint8Array(this.#dependencies.requestBytes);
     request.set([job.number >> 8, job.number]);
-    this.handle({ type: "add", call: this.#lastNumber, request, options });
+    this.handle({ type: "add", call: this.#lastNumber, request, options, caller });
   }
 
   /** The records of a fill take time. Later changes are few, and take none. */

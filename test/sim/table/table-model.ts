@@ -121,9 +121,17 @@ export class TableModel {
   batch({ id, page }: BatchCall): Batch {
     const batch = this.#batches.get(id) ?? { ...unknownBatch };
     if (page?.number === batch.pages && !batch.isSealed) {
-      for (const { request, kind, delayMs = 0n, deadlineMs = Infinity } of page.items) {
-        const times = { delayMs: Number(delayMs), deadlineMs: Number(deadlineMs) };
-        this.insert({ request, priority: 4, key: "", kind, batch: id, ...times }).commit();
+      for (const { request, options } of page.items) {
+        const { kind, delayMs, deadlineMs } = options ?? {};
+        this.insert({
+          request,
+          priority: 4,
+          key: "",
+          kind,
+          batch: id,
+          delayMs,
+          deadlineMs,
+        }).commit();
       }
       const [pages, added] = [batch.pages + 1, batch.added + page.items.length];
       Object.assign(batch, { isKnown: true, pages, added, cursor: page.next });
@@ -294,8 +302,8 @@ export class TableModel {
     const { id, sequence, record, isNew, goesBack, isRedriven, isBlocked } = change;
     const { nowMs } = this.#world;
     if (isNew && record !== undefined) {
-      const { request, priority, ticket } = record;
-      this.insert({ request, priority, key: "" }, { id, ticket }).commit();
+      const { request, ticket } = record;
+      this.insert({ request, priority: 4, key: "" }, { id, ticket }).commit();
     }
     const row = this.#rows.get(id);
     if (row === undefined) throw new Error(`the row ${id} is gone`);
@@ -379,8 +387,8 @@ export class TableModel {
       ready_in_ms: fromUs / 1_000 - recordedAtMs,
       due_in_ms: state === "delayed" || state === "unmerged" ? row.stateAtMs - recordedAtMs : null,
       deadline_in_ms: deadlineAtMs === Infinity ? null : deadlineAtMs - recordedAtMs,
-      ...{ run_at_ms: null, contract_tag: 0, idempotency_key: null, traceparent: null },
-      ...{ kind: row.kind ?? null, batch: row.batch ?? null, max_attempts: null },
+      ...{ run_at_ms: null, contract_tag: 0, idempotency_key: null },
+      ...{ kind: row.kind ?? null, batch: row.batch ?? null, options: null },
       sequence: row.sequence ?? null,
       ordering_key: row.orderingKey ?? null,
       is_of_key: isOfKey(row),

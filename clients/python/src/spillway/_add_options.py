@@ -97,13 +97,12 @@ def encode_add(
         if options.get("if_exists") and options.get("unique_key") is None:
             raise ValueError("if_exists needs a unique_key, by which the existing item is found")
         delay, deadline = options.get("delay_seconds"), options.get("deadline_seconds")
-        add = pb.Add(
-            request=payload,
+        message = pb.AddOptions(
             idempotency_key=options.get("idempotency_key"),
             ordering_key=options.get("ordering_key"),
             fairness_key=options.get("fairness_key"),
             unique_key=options.get("unique_key"),
-            keep_existing=options.get("if_exists") == "keep",
+            keep_existing=options.get("if_exists") == "keep" or None,
             kind=options.get("kind"),
             max_attempts=options.get("max_attempts"),
             priority=options.get("priority"),
@@ -111,10 +110,14 @@ def encode_add(
             run_at_epoch_ms=_epoch_ms(options.get("run_at")),
             deadline_ms=None if deadline is None else to_ms("deadline_seconds", deadline, 373),
             traceparent=traceparent,
-            without_outcome=not options.get("watch"),
         )
     except (TypeError, ValueError) as cause:
         raise SpillwayError("INVALID_ARGUMENT", f"An option is not valid: {cause}.") from cause
+    add = pb.Add(
+        request=payload,
+        without_outcome=not options.get("watch"),
+        options=message if message.ByteSize() else None,
+    )
     if (size_bytes := add.ByteSize()) > MAX_COMMAND_BYTES:
         raise SpillwayError(
             "PAYLOAD_TOO_LARGE",

@@ -81,7 +81,9 @@ class Entry:
         self.was_sent = False
         # Once a sidecar has accepted it, it waits for its outcome without a limit.
         self.is_accepted = False
-        self.may_be_shared = add is not None and bool(add.idempotency_key or add.unique_key)
+        self.may_be_shared = add is not None and bool(
+            add.options.idempotency_key or add.options.unique_key
+        )
         self.ticket = ""
         self.end: pb.Outcome | SpillwayError | None = None
         self.waiters: list[threading.Event | asyncio.Future[None]] = []

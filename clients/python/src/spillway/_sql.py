@@ -51,14 +51,14 @@ _REMEDIES = {
 def parameters_of(connection: Connection, demand: str, request: object, add: pb.Add) -> list[Any]:
     """Refuses what it can without a statement, because one that fails aborts the transaction."""
     check_transaction(connection)
-    if add.HasField("unique_key") and add.HasField("ordering_key"):
+    if add.options.HasField("unique_key") and add.options.HasField("ordering_key"):
         message = "An item cannot have both unique_key and ordering_key. Leave out ordering_key."
         raise SpillwayError("INVALID_ARGUMENT", message)
-    if add.HasField("delay_ms") and add.HasField("run_at_epoch_ms"):
+    if add.options.HasField("delay_ms") and add.options.HasField("run_at_epoch_ms"):
         message = "An item cannot have both delay_seconds and run_at. Leave one out."
         raise SpillwayError("INVALID_ARGUMENT", message)
-    given = {field.name: value for field, value in add.ListFields()}
-    given["traceparent"] = add.traceparent or None
+    given = {field.name: value for field, value in add.options.ListFields()}
+    given["traceparent"] = add.options.traceparent or None
     given["if_exists"] = "keep" if given.get("keep_existing") else None
     if isinstance(request, Message):
         text = MessageToJson(request, ensure_ascii=False)

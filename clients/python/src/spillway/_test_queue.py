@@ -96,10 +96,10 @@ class AddedItem:
         return pb.ItemStatus(
             ticket=self.ticket,
             state=self.state,
-            kind=self._add.kind,
+            kind=self._add.options.kind,
             batch=self.batch_id,
             batches=None if is_listed else self._batches(),
-            fairness_key=self._add.fairness_key if is_listed and has_request else None,
+            fairness_key=self._add.options.fairness_key if is_listed and has_request else None,
             created_epoch_ms=self._created_epoch_ms,
             attempts=self.attempts,
             failed_attempts=self._failed_attempts,
@@ -179,12 +179,12 @@ class Queues:
     def _matches(self, item: AddedItem, name: str, filter: pb.ItemFilter) -> bool:
         own = {
             "state": item.state,
-            "kind": item._add.kind,
+            "kind": item._add.options.kind,
             "batch": item.batch_id,
-            "fairness_key": item._add.fairness_key,
-            "idempotency_key": item._add.idempotency_key,
-            "unique_key": item._add.unique_key,
-            "ordering_key": item._add.ordering_key,
+            "fairness_key": item._add.options.fairness_key,
+            "idempotency_key": item._add.options.idempotency_key,
+            "unique_key": item._add.options.unique_key,
+            "ordering_key": item._add.options.ordering_key,
             "code": item._failure and item._failure["code"],
         }
         return (
@@ -247,7 +247,7 @@ class Queues:
         if (count := len(page.items)) > _MAX_PAGE_ITEMS:
             message = f"The page has {count} items, but at most {_MAX_PAGE_ITEMS} are allowed."
             raise SpillwayError("PAYLOAD_TOO_LARGE", message)
-        if any(it.HasField("idempotency_key") or it.HasField("unique_key") for it in page.items):
+        if any(it.options.idempotency_key or it.options.unique_key for it in page.items):
             message = "An item of a batch has no idempotency key and no unique key. Leave it out."
             raise SpillwayError("INVALID_ARGUMENT", message)
         entries = [Entry(add, options=own) for add, own in zip(page.items, options, strict=True)]

@@ -180,7 +180,7 @@ class Environment:
         for worker in self.workers:
             for name, capability in worker._capabilities.items():
                 if _route_of(capability.description) == wanted and capability.handler_of(
-                    item._add.kind
+                    item._add.options.kind
                 ):
                     return _Runner("", name, capability, worker._middleware)
         return None
@@ -222,24 +222,24 @@ class _Runner(_WorkStream):
     def begin(self, environment: Environment, item: AddedItem) -> Attempt:
         self._environment, self._item, add = environment, item, item._add
         item.state, item.attempts = "leased", item.attempts + 1
-        self._max_attempts = add.max_attempts or environment.max_attempts or math.inf
+        self._max_attempts = add.options.max_attempts or environment.max_attempts or math.inf
         self._first_checkpoint = item._checkpoint
         sent = pb.Item(
             ticket=item.ticket,
             attempt=item._all_failures + 1,
             is_last_attempt=item._failed_attempts + 1 >= self._max_attempts,
             request=add.request,
-            kind=add.kind,
+            kind=add.options.kind,
             batch=item.batch_id,
             checkpoint=item._checkpoint,
             generation=item._generation,
             run=item._run,
             created_epoch_ms=item._created_epoch_ms,
-            traceparent=add.traceparent,
-            deadline_ms=add.deadline_ms or None,
-            scheduled_epoch_ms=add.run_at_epoch_ms or None,
+            traceparent=add.options.traceparent,
+            deadline_ms=int(add.options.deadline_ms) or None,
+            scheduled_epoch_ms=int(add.options.run_at_epoch_ms) or None,
         )
-        handler = self._capability.handler_of(add.kind)
+        handler = self._capability.handler_of(add.options.kind)
         assert handler is not None
         self._unsettled[0] = attempt = Attempt(self, sent, handler)
         self._running.add(attempt)

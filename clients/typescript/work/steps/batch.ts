@@ -307,8 +307,8 @@ class Parent<Req> {
     const bytes = this.#encode(request);
     const refusal = validateAdd(bytes, options);
     if (refusal !== undefined) throw this.#errorOf(refusal);
-    const add = addMessage(bytes, options);
-    add.traceparent ??= page.traceparent;
+    const traceparent = options.traceparent ?? page.traceparent;
+    const add = addMessage(bytes, { ...options, traceparent });
     page.items.push(add);
     page.options.push(options);
     return add;

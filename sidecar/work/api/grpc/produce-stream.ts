@@ -44,11 +44,11 @@ import {
 import type { ServerStream, StreamHandler } from "../../../http/grpc/stream.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { type Refusal, refusal, type Result } from "../../../refusals/refusal.ts";
-import type { AddOptions, ItemInfo, WorkService } from "../../service/work-service.ts";
+import type { ItemInfo, LocalCaller, WorkService } from "../../service/work-service.ts";
 import { optionsOfAdd } from "../../queue/item-validation.ts";
 import { resultOf } from "../../service/item-pages.ts";
 import { smallResultBytes } from "../../host/worker-backpressure.ts";
-import { OpenTickets, type Waiter } from "./open-tickets.ts";
+import { OpenTickets } from "./open-tickets.ts";
 import { outcomeBytes, outcomeOf, ProducerCalls } from "./producer-calls.ts";
 import { ProgramContract } from "./program-contract.ts";
 
@@ -186,8 +186,9 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     const waiting =
       repeat || work.addsMayWait(this.#open.demand) ? new AbortController() : undefined;
     if (waiting !== undefined) this.#waiting.add(waiting);
+    const caller = { origin: this.#originOf(add), withoutOutcome, waiter, signal: waiting?.signal };
     const added = request.ok
-      ? work.add(this.#open.demand, request.value, this.#optionsOf(add, waiter), waiting?.signal)
+      ? work.add(this.#open.demand, request.value, optionsOfAdd(add), caller)
       : Promise.resolve(request);
     void added.then((result) => {
       if (waiting !== undefined) this.#waiting.delete(waiting);
@@ -212,22 +213,15 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     return undefined;
   }
 
-  #optionsOf(add: Add, waiter: Waiter | undefined): AddOptions {
+  #originOf(add: Add): LocalCaller["origin"] {
     const { producerId } = this.#open;
-    // A spread would double the cost of this function.
-    return Object.assign(optionsOfAdd(add), {
-      withoutOutcome: add.withoutOutcome,
-      waiter,
-      origin:
-        producerId === ""
-          ? undefined
-          : {
-              producerId,
-              number: Number(add.number),
-              confirmedThrough: Number(add.confirmedThrough),
-              isRepeat: add.repeat,
-            },
-    });
+    if (producerId === "") return undefined;
+    return {
+      producerId,
+      number: Number(add.number),
+      confirmedThrough: Number(add.confirmedThrough),
+      isRepeat: add.repeat,
+    };
   }
 
   #sendAdded(number: bigint, ticket: string): void {

@@ -244,6 +244,7 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
   const deadlineMs = parseDurationField(input.deadline, pathOf("deadline"));
   if (!deadlineMs.ok) return deadlineMs;
   const options: AddOptions = {
+    $typeName: "spillway.app.v1.AddOptions",
     idempotencyKey: input.idempotencyKey,
     priority: input.priority,
     delayMs: delayMs.value,
@@ -255,7 +256,6 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
     keepExisting: input.ifExists === "keep" || undefined,
     kind: input.kind,
     maxAttempts: input.maxAttempts,
-    withoutOutcome: true,
     traceparent: validTraceparent(input.traceparent),
   };
   return { ok: true, value: options };

@@ -164,7 +164,8 @@ function addEntry(
   if (!options.ok) return Promise.resolve(options);
   const payload = payloadFromJson(codec, entry.request, `${at}.request`);
   if (!payload.ok) return Promise.resolve(payload);
-  const added = node.work.add(demand, payload.value, options.value, signal);
+  const caller = { withoutOutcome: true, signal };
+  const added = node.work.add(demand, payload.value, options.value, caller);
   window.adds += 1;
   window.bytes += entry.request.length;
   return added.finally(() => {

@@ -140,10 +140,10 @@ export function addRoute(
       request.body = undefined;
       const waits = untilClientGone(reply);
       const waiter = wait.value === undefined ? undefined : {};
-      const watch = { waiter, withoutOutcome: waiter === undefined };
+      const caller = { waiter, withoutOutcome: waiter === undefined };
       await afterOtherRequests();
       const added = await addWithTimeout(context, request.socket, waits, (signal) =>
-        context.node.work.add(demand, payload.value, { ...options.value, ...watch }, signal),
+        context.node.work.add(demand, payload.value, options.value, { ...caller, signal }),
       );
       if (!added.ok) return sendProblem(reply, added.refusal);
       const { ticket, state } = added.value;

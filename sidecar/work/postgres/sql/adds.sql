@@ -144,9 +144,9 @@ begin
   item.idempotency_key := idempotency_key;
   item.unique_key := unique_key;
   item.keeps_existing := if_exists = 'keep';
-  item.traceparent := traceparent;
   item.kind := kind;
-  item.max_attempts := max_attempts;
+  item.options := nullif(jsonb_strip_nulls(
+    jsonb_build_object('traceparent', traceparent, 'maxAttempts', max_attempts)), '{}');
   if idempotency_key is not null then item.digest := encode(sha256(item.request), 'base64'); end if;
   item := spillway.insert_item(item);
   if item.id is null then
@@ -172,10 +172,10 @@ begin
   perform spillway.commit_durably();
   perform set_config('lock_timeout', case when is_careful then '5ms' else '1s' end, true);
   for given in select * from jsonb_to_recordset(adds) as a (
-    start int, length int, "contractTag" int, receipt text, digest text, priority int,
-    "delayMs" float8, "runAtEpochMs" float8, "deadlineMs" float8, "fairnessKey" text,
-    "orderingKey" text, "idempotencyKey" text, traceparent text, kind text, "maxAttempts" int,
-    "uniqueKey" text, "keepExisting" boolean)
+    start int, length int, "contractTag" int, receipt text, digest text, options jsonb
+  ), jsonb_to_record(a.options) as o (
+    priority int, "delayMs" float8, "runAtEpochMs" float8, "deadlineMs" float8, "fairnessKey" text,
+    "orderingKey" text, "idempotencyKey" text, kind text, "uniqueKey" text, "keepExisting" boolean)
   loop
     item := null;
     item.demand := d;
@@ -193,9 +193,9 @@ begin
     item.keeps_existing := given."keepExisting";
     item.digest := given.digest;
     item.receipt := given.receipt;
-    item.traceparent := given.traceparent;
     item.kind := given.kind;
-    item.max_attempts := given."maxAttempts";
+    item.options := nullif(given.options - array['priority', 'delayMs', 'runAtEpochMs', 'deadlineMs',
+      'fairnessKey', 'orderingKey', 'idempotencyKey', 'kind', 'uniqueKey', 'keepExisting'], '{}');
     item.batch := batch;
     item.request := substr(requests, given.start, given.length);
     state := null;

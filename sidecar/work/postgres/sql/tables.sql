@@ -76,7 +76,6 @@ create table spillway.items (
   state spillway.state not null,
   contract_tag int, -- null if the request is JSON that no sidecar has checked
   priority smallint not null check (priority between 0 and 9),
-  max_attempts smallint,
   is_retry boolean, -- it was delayed by a failure or a hold, and not by its program
   keeps_existing boolean,
   secret bytea not null,
@@ -88,7 +87,7 @@ create table spillway.items (
   unique_key text collate "C",
   digest text,
   receipt text collate "C", -- the producer and the number of a sidecar's add
-  traceparent text,
+  options jsonb, -- the fields of spillway.app.v1.AddOptions that have no column
   code text collate "C", -- of its failure, or with a `pattern` of that failure's message group
   pattern text,
   request bytea check (octet_length(request) <= 16646144),

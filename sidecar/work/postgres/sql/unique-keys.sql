@@ -63,7 +63,7 @@ begin
       where id = m."itemId";
     end if;
     update spillway.items set state = 'merged', state_at = t, merged_into = m."itemId",
-      unique_key = null, request = null, traceparent = null
+      unique_key = null, request = null, options = null
     where id = any (m."addIds");
   end loop;
 end $$;

@@ -36,7 +36,7 @@ begin
       state_at = case when spillway.key_until(i, keys_ms) > t
         then spillway.key_until(i, keys_ms) else spillway.receipt_until(i) end,
       idempotency_key = case when spillway.key_until(i, keys_ms) > t then idempotency_key end,
-      request = null, record = null, code = null, pattern = null, traceparent = null,
+      request = null, record = null, code = null, pattern = null, options = null,
       batch = null, ordering_key = null, unique_key = null
     where id = any (old);
   end loop;

@@ -18,7 +18,7 @@ create view spillway.loaded as select
     case state when 'delayed' then state_at when 'unmerged' then ready_at end - recorded_at) as due_in_ms,
   spillway.in_ms(deadline_at - recorded_at) as deadline_in_ms,
   date_part('epoch', run_at) * 1000 as run_at_ms,
-  sequence, contract_tag, idempotency_key, traceparent, kind, batch, max_attempts, request, record
+  sequence, contract_tag, idempotency_key, kind, batch, options, request, record
 from spillway.items;
 
 create function spillway.without_item(r spillway.loaded) returns spillway.loaded

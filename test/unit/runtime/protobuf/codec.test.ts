@@ -140,7 +140,7 @@ describe.each(compiled)("$typeName", ({ schema, codec }) => {
 
 const codec = appWork.produceRequestCodec;
 
-function addOf(add: { request?: Uint8Array; priority?: number; number?: bigint }) {
+function addOf(add: { request?: Uint8Array; options?: { priority: number }; number?: bigint }) {
   return create(ProduceRequestSchema, { commands: [{ kind: { case: "add", value: add } }] });
 }
 
@@ -170,7 +170,8 @@ test.each([
 
 test("a value that does not fit is not encoded, and leaves nothing in the next message", () => {
   const request = new Uint8Array(10_000);
-  for (const add of [{ priority: -1 }, { priority: 0.5 }, { number: -1n }, { number: 2n ** 64n }]) {
+  const priorities = [-1, 0.5].map((priority) => ({ options: { priority } }));
+  for (const add of [...priorities, { number: -1n }, { number: 2n ** 64n }]) {
     expect(() => codec.encode(addOf({ request, ...add }))).toThrow(RangeError);
   }
   const value = { kind: { case: "complete", value: 5 as never } } as const;
@@ -191,5 +192,5 @@ test("fields of a newer version are skipped, and a truncated message is refused"
 test("a short message that would take much memory is refused", () => {
   const emptyAdds = (count: number) => Buffer.alloc(4 * count, Uint8Array.of(0x0a, 2, 0x12, 0));
   expect(codec.decode(emptyAdds(10_000)).commands).toHaveLength(10_000);
-  expect(codec.tryDecode(emptyAdds(100_000))).toBeUndefined();
+  expect(codec.tryDecode(emptyAdds(200_000))).toBeUndefined();
 });

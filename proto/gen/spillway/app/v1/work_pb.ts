@@ -31,7 +31,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/app/v1/work.proto.
  */
 export const file_spillway_app_v1_work: GenFile = /*@__PURE__*/
-  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSKPAQoQQXBwbGljYXRpb25FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJcmV0cnlhYmxlGAMgASgIEg8KB2RldGFpbHMYBCABKAkSEgoFc3RhY2sYBSABKAlIAIgBARIRCgRzdGVwGAYgASgJSAGIAQFCCAoGX3N0YWNrQgcKBV9zdGVwIkMKDlByb2R1Y2VSZXF1ZXN0EjEKCGNvbW1hbmRzGAEgAygLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VDb21tYW5kIvkBCg5Qcm9kdWNlQ29tbWFuZBItCgRvcGVuGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5Qcm9kdWNlckgAEiMKA2FkZBgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5BZGRIABInCgV3YXRjaBgDIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAEhAKBmNhbmNlbBgEIAEoCUgAEiUKBGNhbGwYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuQ2FsbEgAEikKB3Vud2F0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIAEIGCgRraW5kImAKDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkiyQQKA0FkZBIOCgZudW1iZXIYASABKAQSDwoHcmVxdWVzdBgCIAEoDBIOCgZyZXBlYXQYAyABKAgSGQoRY29uZmlybWVkX3Rocm91Z2gYBCABKAQSHAoPaWRlbXBvdGVuY3lfa2V5GAUgASgJSACIAQESGQoMb3JkZXJpbmdfa2V5GAYgASgJSAGIAQESFQoIcHJpb3JpdHkYByABKA1IAogBARIVCghkZWxheV9tcxgIIAEoBEgDiAEBEhgKC2RlYWRsaW5lX21zGAkgASgESASIAQESGAoLdHJhY2VwYXJlbnQYCiABKAlIBYgBARIZCgxmYWlybmVzc19rZXkYCyABKAlIBogBARIXCgp1bmlxdWVfa2V5GAwgASgJSAeIAQESHAoPcnVuX2F0X2Vwb2NoX21zGA0gASgESAiIAQESFwoPd2l0aG91dF9vdXRjb21lGA4gASgIEhEKBGtpbmQYDyABKAlICYgBARIZCgxtYXhfYXR0ZW1wdHMYECABKA1ICogBARIVCg1rZWVwX2V4aXN0aW5nGBEgASgIQhIKEF9pZGVtcG90ZW5jeV9rZXlCDwoNX29yZGVyaW5nX2tleUILCglfcHJpb3JpdHlCCwoJX2RlbGF5X21zQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zQgcKBV9raW5kQg8KDV9tYXhfYXR0ZW1wdHMiJwoFV2F0Y2gSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCSLYAQoEQ2FsbBIOCgZudW1iZXIYASABKAQSEAoGbG9va3VwGAIgASgJSAASEAoGY2FuY2VsGAMgASgJSAASKgoEbGlzdBgEIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5MaXN0SXRlbXNIABIlCgRidWxrGAUgASgLMhUuc3BpbGx3YXkuYXBwLnYxLkJ1bGtIABIUCgpzZXRfcGF1c2VkGAYgASgISAASKwoFYmF0Y2gYByABKAsyGi5zcGlsbHdheS5hcHAudjEuQmF0Y2hDYWxsSABCBgoEa2luZCKSAgoGQ2FsbGVkEg4KBm51bWJlchgBIAEoBBIrCgRpdGVtGAIgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1TdGF0dXNIABIrCgdyZWZ1c2FsGAMgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIABIpCgRwYWdlGAQgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkl0ZW1QYWdlSAASKwoFc2xpY2UYBSABKAsyGi5zcGlsbHdheS5hcHAudjEuQnVsa1NsaWNlSAASFQoLaGFzX2NoYW5nZWQYBiABKAhIABInCgViYXRjaBgHIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5CYXRjaEgAQgYKBGtpbmQinwMKCkl0ZW1TdGF0dXMSDQoFc3RhdGUYASABKAkSEAoIYXR0ZW1wdHMYAiABKA0SFwoPZmFpbGVkX2F0dGVtcHRzGAMgASgNEhUKCHByb2dyZXNzGAQgASgJSACIAQESKQoHb3V0Y29tZRgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lEg4KBnRpY2tldBgGIAEoCRIRCgRraW5kGAcgASgJSAGIAQESEgoFYmF0Y2gYCCABKAlIAogBARIYChBjcmVhdGVkX2Vwb2NoX21zGAkgASgBEhQKB3JlcXVlc3QYCiABKAxIA4gBARIpCgdmYWlsdXJlGAsgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwSGQoMZmFpcm5lc3Nfa2V5GAwgASgJSASIAQESKwoHYmF0Y2hlcxgNIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5JdGVtQmF0Y2hCCwoJX3Byb2dyZXNzQgcKBV9raW5kQggKBl9iYXRjaEIKCghfcmVxdWVzdEIPCg1fZmFpcm5lc3Nfa2V5IjUKCUl0ZW1CYXRjaBIMCgRuYW1lGAEgASgJEg4KBmRlbWFuZBgCIAEoCRIKCgJpZBgDIAEoCSLxAgoKSXRlbUZpbHRlchISCgVzdGF0ZRgBIAEoCUgAiAEBEhEKBGtpbmQYAiABKAlIAYgBARISCgViYXRjaBgDIAEoCUgCiAEBEhkKDGZhaXJuZXNzX2tleRgEIAEoCUgDiAEBEhEKBGNvZGUYBSABKAlIBIgBARIaCg1vbGRlcl90aGFuX21zGAYgASgBSAWIAQESDwoHdGlja2V0cxgHIAMoCRIcCg9pZGVtcG90ZW5jeV9rZXkYCCABKAlIBogBARIXCgp1bmlxdWVfa2V5GAkgASgJSAeIAQESGQoMb3JkZXJpbmdfa2V5GAogASgJSAiIAQFCCAoGX3N0YXRlQgcKBV9raW5kQggKBl9iYXRjaEIPCg1fZmFpcm5lc3Nfa2V5QgcKBV9jb2RlQhAKDl9vbGRlcl90aGFuX21zQhIKEF9pZGVtcG90ZW5jeV9rZXlCDQoLX3VuaXF1ZV9rZXlCDwoNX29yZGVyaW5nX2tleSJnCglMaXN0SXRlbXMSKwoGZmlsdGVyGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1GaWx0ZXISDQoFbGltaXQYAiABKA0SEwoGY3Vyc29yGAMgASgJSACIAQFCCQoHX2N1cnNvciJSCghJdGVtUGFnZRIqCgVpdGVtcxgBIAMoCzIbLnNwaWxsd2F5LmFwcC52MS5JdGVtU3RhdHVzEhEKBG5leHQYAiABKAlIAIgBAUIHCgVfbmV4dCKfAQoEQnVsaxIOCgZhY3Rpb24YASABKAkSKwoGZmlsdGVyGAIgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1GaWx0ZXISCwoDYWxsGAMgASgIEhIKBWxpbWl0GAQgASgNSACIAQESEwoGY3Vyc29yGAUgASgJSAGIAQESDwoHcmVzdGFydBgGIAEoCEIICgZfbGltaXRCCQoHX2N1cnNvciJ2CglCdWxrU2xpY2USKwoGY291bnRzGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1Db3VudHMSDwoHc2tpcHBlZBgCIAEoDRIPCgdpc19mdWxsGAMgASgIEhEKBG5leHQYBCABKAlIAIgBAUIHCgVfbmV4dCJ8CgpJdGVtQ291bnRzEg0KBXJlYWR5GAEgASgNEg4KBmxlYXNlZBgCIAEoDRIPCgdkZWxheWVkGAMgASgNEgwKBGRvbmUYBCABKA0SDAoEZGVhZBgFIAEoDRIRCgljYW5jZWxsZWQYBiABKA0SDwoHZXhwaXJlZBgHIAEoDSJzCglCYXRjaENhbGwSCgoCaWQYASABKAkSKAoEcGFnZRgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5CYXRjaFBhZ2USEAoIaXNfc2F2ZWQYAyABKAgSEwoGdW5waW5zGAQgASgISACIAQFCCQoHX3VucGlucyJ6CglCYXRjaFBhZ2USDgoGbnVtYmVyGAEgASgNEiMKBWl0ZW1zGAIgAygLMhQuc3BpbGx3YXkuYXBwLnYxLkFkZBIRCgRuZXh0GAMgASgJSACIAQESEgoFZmVuY2UYBCABKAFIAYgBAUIHCgVfbmV4dEIICgZfZmVuY2UipQIKBUJhdGNoEhAKCGlzX2tub3duGAEgASgIEg0KBXBhZ2VzGAIgASgNEhMKBmN1cnNvchgDIAEoCUgAiAEBEhEKCWlzX3NlYWxlZBgEIAEoCBIVCg13YXNfY2FuY2VsbGVkGAUgASgIEg0KBWFkZGVkGAYgASgNEgwKBG9wZW4YByABKA0SDAoEZG9uZRgIIAEoDRIMCgRkZWFkGAkgASgNEhEKCWNhbmNlbGxlZBgKIAEoDRIPCgdleHBpcmVkGAsgASgNEhAKCGlzX3NhdmVkGAwgASgIEhIKBWZlbmNlGA0gASgBSAGIAQESFgoJaXNfcGlubmVkGA4gASgISAKIAQFCCQoHX2N1cnNvckIICgZfZmVuY2VCDAoKX2lzX3Bpbm5lZCJACg9Qcm9kdWNlUmVzcG9uc2USLQoGZXZlbnRzGAEgAygLMh0uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VFdmVudCL6AQoMUHJvZHVjZUV2ZW50EjEKBm9wZW5lZBgBIAEoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlck9wZW5lZEgAEicKBWFkZGVkGAIgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkFkZGVkSAASLgoHcmVmdXNlZBgDIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5BZGRSZWZ1c2VkSAASKwoHb3V0Y29tZRgEIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lSAASKQoGY2FsbGVkGAUgASgLMhcuc3BpbGx3YXkuYXBwLnYxLkNhbGxlZEgAQgYKBGtpbmQiPwoOUHJvZHVjZXJPcGVuZWQSFwoPd2luZG93X2NvbW1hbmRzGAEgASgNEhQKDHdpbmRvd19ieXRlcxgCIAEoDSInCgVBZGRlZBIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJIkcKCkFkZFJlZnVzZWQSDgoGbnVtYmVyGAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCLCAQoHT3V0Y29tZRIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJEgsKA3J1bhgDIAEoDRIQCghwcm92aWRlchgEIAEoCRIQCgZyZXN1bHQYBSABKAxIABIyCgVlcnJvchgGIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASKgoGc3lzdGVtGAcgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIAEIGCgRraW5kIj0KC1dvcmtSZXF1ZXN0Ei4KCGNvbW1hbmRzGAEgAygLMhwuc3BpbGx3YXkuYXBwLnYxLldvcmtDb21tYW5kIoACCgtXb3JrQ29tbWFuZBIrCgRvcGVuGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLk9wZW5Xb3JrZXJIABIQCgZjcmVkaXQYAiABKA1IABIpCgZzZXR0bGUYAyABKAsyFy5zcGlsbHdheS5hcHAudjEuU2V0dGxlSAASLwoJaGVhcnRiZWF0GAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkhlYXJ0YmVhdEgAEicKBWRyYWluGAUgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkRyYWluSAASJQoEc2F2ZRgGIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5TYXZlSABCBgoEa2luZCJNCgpPcGVuV29ya2VyEhIKCmNhcGFiaWxpdHkYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3Qi5gEKBlNldHRsZRIQCghkZWxpdmVyeRgBIAEoBBISCghjb21wbGV0ZRgCIAEoDEgAEiUKBGZhaWwYAyABKAsyFS5zcGlsbHdheS5hcHAudjEuRmFpbEgAEjMKBnJlamVjdBgEIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASEQoHcmVsZWFzZRgFIAEoCUgAEicKBXNsZWVwGAYgASgLMhYuc3BpbGx3YXkuYXBwLnYxLlNsZWVwSAASFgoMdW5rbm93bl9raW5kGAcgASgISABCBgoEa2luZCIyCgVTbGVlcBIQCghkZWxheV9tcxgBIAEoDRIXCg9oYXNfb25seV9sb29rZWQYAiABKAgiLAoEU2F2ZRIQCghkZWxpdmVyeRgBIAEoBBISCgpjaGVja3BvaW50GAIgASgMIkQKBVNhdmVkEhAKCGRlbGl2ZXJ5GAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCKGAQoERmFpbBIwCgVlcnJvchgBIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9yEhUKCGRlbGF5X21zGAIgASgNSACIAQESGAoLaG9sZF9rZXlfbXMYAyABKA1IAYgBAUILCglfZGVsYXlfbXNCDgoMX2hvbGRfa2V5X21zIl0KCUhlYXJ0YmVhdBIQCghkZWxpdmVyeRgBIAEoBBIVCghwcm9ncmVzcxgCIAEoCUgAiAEBEhEKBHN0ZXAYAyABKAlIAYgBAUILCglfcHJvZ3Jlc3NCBwoFX3N0ZXAiBwoFRHJhaW4iOgoMV29ya1Jlc3BvbnNlEioKBmV2ZW50cxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Xb3JrRXZlbnQi8QIKCVdvcmtFdmVudBIvCgZvcGVuZWQYASABKAsyHS5zcGlsbHdheS5hcHAudjEuV29ya2VyT3BlbmVkSAASJQoEaXRlbRgCIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5JdGVtSAASNQoMY2FuY2VsbGF0aW9uGAMgASgLMh0uc3BpbGx3YXkuYXBwLnYxLkNhbmNlbGxhdGlvbkgAEjEKB3JlZnVzZWQYBCABKAsyHi5zcGlsbHdheS5hcHAudjEuU2V0dGxlUmVmdXNlZEgAEi0KCXN1c3BlbmRlZBgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKwoHZHJhaW5lZBgGIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5EcmFpbmVkSAASFQoLY29uY3VycmVuY3kYByABKA1IABInCgVzYXZlZBgIIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5TYXZlZEgAQgYKBGtpbmQiIwoMV29ya2VyT3BlbmVkEhMKC2NvbmN1cnJlbmN5GAEgASgNIsIDCgRJdGVtEhAKCGRlbGl2ZXJ5GAEgASgEEg4KBnRpY2tldBgCIAEoCRIPCgdhdHRlbXB0GAMgASgNEg8KB3JlcXVlc3QYBCABKAwSGAoLZGVhZGxpbmVfbXMYBSABKA1IAIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgBiAEBEg0KBWhvbGRzGAcgASgNEh8KEnNjaGVkdWxlZF9lcG9jaF9tcxgIIAEoBEgCiAEBEhcKD2lzX2xhc3RfYXR0ZW1wdBgJIAEoCBIRCgRraW5kGAogASgJSAOIAQESEgoFYmF0Y2gYCyABKAlIBIgBARIXCgpjaGVja3BvaW50GAwgASgMSAWIAQESEgoKZ2VuZXJhdGlvbhgNIAEoDRIQCgNydW4YDiABKA1IBogBARIdChBjcmVhdGVkX2Vwb2NoX21zGA8gASgBSAeIAQFCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIVChNfc2NoZWR1bGVkX2Vwb2NoX21zQgcKBV9raW5kQggKBl9iYXRjaEINCgtfY2hlY2twb2ludEIGCgRfcnVuQhMKEV9jcmVhdGVkX2Vwb2NoX21zIlwKDENhbmNlbGxhdGlvbhIQCghkZWxpdmVyeRgBIAEoBBIOCgZyZWFzb24YAiABKAkSGQoMaXNfd2l0aGRyYXduGAMgASgISACIAQFCDwoNX2lzX3dpdGhkcmF3biJKCg1TZXR0bGVSZWZ1c2VkEg4KBnRpY2tldBgBIAEoCRIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwiCQoHRHJhaW5lZDKoAQoLV29ya1NlcnZpY2USUAoHUHJvZHVjZRIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlUmVxdWVzdBogLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlUmVzcG9uc2UoATABEkcKBFdvcmsSHC5zcGlsbHdheS5hcHAudjEuV29ya1JlcXVlc3QaHS5zcGlsbHdheS5hcHAudjEuV29ya1Jlc3BvbnNlKAEwAWIGcHJvdG8z", [file_spillway_app_v1_refusal]);
+  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSKPAQoQQXBwbGljYXRpb25FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJcmV0cnlhYmxlGAMgASgIEg8KB2RldGFpbHMYBCABKAkSEgoFc3RhY2sYBSABKAlIAIgBARIRCgRzdGVwGAYgASgJSAGIAQFCCAoGX3N0YWNrQgcKBV9zdGVwIkMKDlByb2R1Y2VSZXF1ZXN0EjEKCGNvbW1hbmRzGAEgAygLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VDb21tYW5kIvkBCg5Qcm9kdWNlQ29tbWFuZBItCgRvcGVuGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5Qcm9kdWNlckgAEiMKA2FkZBgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5BZGRIABInCgV3YXRjaBgDIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAEhAKBmNhbmNlbBgEIAEoCUgAEiUKBGNhbGwYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuQ2FsbEgAEikKB3Vud2F0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIAEIGCgRraW5kImAKDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkimAEKA0FkZBIOCgZudW1iZXIYASABKAQSDwoHcmVxdWVzdBgCIAEoDBIOCgZyZXBlYXQYAyABKAgSGQoRY29uZmlybWVkX3Rocm91Z2gYBCABKAQSFwoPd2l0aG91dF9vdXRjb21lGAUgASgIEiwKB29wdGlvbnMYBiABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkT3B0aW9ucyKCBAoKQWRkT3B0aW9ucxIcCg9pZGVtcG90ZW5jeV9rZXkYASABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYAiABKAlIAYgBARIVCghwcmlvcml0eRgDIAEoDUgCiAEBEhUKCGRlbGF5X21zGAQgASgBSAOIAQESGAoLZGVhZGxpbmVfbXMYBSABKAFIBIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgFiAEBEhkKDGZhaXJuZXNzX2tleRgHIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYCCABKAlIB4gBARIcCg9ydW5fYXRfZXBvY2hfbXMYCSABKAFICIgBARIRCgRraW5kGAogASgJSAmIAQESGQoMbWF4X2F0dGVtcHRzGAsgASgNSAqIAQESGgoNa2VlcF9leGlzdGluZxgMIAEoCEgLiAEBQhIKEF9pZGVtcG90ZW5jeV9rZXlCDwoNX29yZGVyaW5nX2tleUILCglfcHJpb3JpdHlCCwoJX2RlbGF5X21zQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zQgcKBV9raW5kQg8KDV9tYXhfYXR0ZW1wdHNCEAoOX2tlZXBfZXhpc3RpbmciJwoFV2F0Y2gSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCSLYAQoEQ2FsbBIOCgZudW1iZXIYASABKAQSEAoGbG9va3VwGAIgASgJSAASEAoGY2FuY2VsGAMgASgJSAASKgoEbGlzdBgEIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5MaXN0SXRlbXNIABIlCgRidWxrGAUgASgLMhUuc3BpbGx3YXkuYXBwLnYxLkJ1bGtIABIUCgpzZXRfcGF1c2VkGAYgASgISAASKwoFYmF0Y2gYByABKAsyGi5zcGlsbHdheS5hcHAudjEuQmF0Y2hDYWxsSABCBgoEa2luZCKSAgoGQ2FsbGVkEg4KBm51bWJlchgBIAEoBBIrCgRpdGVtGAIgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1TdGF0dXNIABIrCgdyZWZ1c2FsGAMgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIABIpCgRwYWdlGAQgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkl0ZW1QYWdlSAASKwoFc2xpY2UYBSABKAsyGi5zcGlsbHdheS5hcHAudjEuQnVsa1NsaWNlSAASFQoLaGFzX2NoYW5nZWQYBiABKAhIABInCgViYXRjaBgHIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5CYXRjaEgAQgYKBGtpbmQinwMKCkl0ZW1TdGF0dXMSDQoFc3RhdGUYASABKAkSEAoIYXR0ZW1wdHMYAiABKA0SFwoPZmFpbGVkX2F0dGVtcHRzGAMgASgNEhUKCHByb2dyZXNzGAQgASgJSACIAQESKQoHb3V0Y29tZRgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lEg4KBnRpY2tldBgGIAEoCRIRCgRraW5kGAcgASgJSAGIAQESEgoFYmF0Y2gYCCABKAlIAogBARIYChBjcmVhdGVkX2Vwb2NoX21zGAkgASgBEhQKB3JlcXVlc3QYCiABKAxIA4gBARIpCgdmYWlsdXJlGAsgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwSGQoMZmFpcm5lc3Nfa2V5GAwgASgJSASIAQESKwoHYmF0Y2hlcxgNIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5JdGVtQmF0Y2hCCwoJX3Byb2dyZXNzQgcKBV9raW5kQggKBl9iYXRjaEIKCghfcmVxdWVzdEIPCg1fZmFpcm5lc3Nfa2V5IjUKCUl0ZW1CYXRjaBIMCgRuYW1lGAEgASgJEg4KBmRlbWFuZBgCIAEoCRIKCgJpZBgDIAEoCSLxAgoKSXRlbUZpbHRlchISCgVzdGF0ZRgBIAEoCUgAiAEBEhEKBGtpbmQYAiABKAlIAYgBARISCgViYXRjaBgDIAEoCUgCiAEBEhkKDGZhaXJuZXNzX2tleRgEIAEoCUgDiAEBEhEKBGNvZGUYBSABKAlIBIgBARIaCg1vbGRlcl90aGFuX21zGAYgASgBSAWIAQESDwoHdGlja2V0cxgHIAMoCRIcCg9pZGVtcG90ZW5jeV9rZXkYCCABKAlIBogBARIXCgp1bmlxdWVfa2V5GAkgASgJSAeIAQESGQoMb3JkZXJpbmdfa2V5GAogASgJSAiIAQFCCAoGX3N0YXRlQgcKBV9raW5kQggKBl9iYXRjaEIPCg1fZmFpcm5lc3Nfa2V5QgcKBV9jb2RlQhAKDl9vbGRlcl90aGFuX21zQhIKEF9pZGVtcG90ZW5jeV9rZXlCDQoLX3VuaXF1ZV9rZXlCDwoNX29yZGVyaW5nX2tleSJnCglMaXN0SXRlbXMSKwoGZmlsdGVyGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1GaWx0ZXISDQoFbGltaXQYAiABKA0SEwoGY3Vyc29yGAMgASgJSACIAQFCCQoHX2N1cnNvciJSCghJdGVtUGFnZRIqCgVpdGVtcxgBIAMoCzIbLnNwaWxsd2F5LmFwcC52MS5JdGVtU3RhdHVzEhEKBG5leHQYAiABKAlIAIgBAUIHCgVfbmV4dCKfAQoEQnVsaxIOCgZhY3Rpb24YASABKAkSKwoGZmlsdGVyGAIgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1GaWx0ZXISCwoDYWxsGAMgASgIEhIKBWxpbWl0GAQgASgNSACIAQESEwoGY3Vyc29yGAUgASgJSAGIAQESDwoHcmVzdGFydBgGIAEoCEIICgZfbGltaXRCCQoHX2N1cnNvciJ2CglCdWxrU2xpY2USKwoGY291bnRzGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1Db3VudHMSDwoHc2tpcHBlZBgCIAEoDRIPCgdpc19mdWxsGAMgASgIEhEKBG5leHQYBCABKAlIAIgBAUIHCgVfbmV4dCJ8CgpJdGVtQ291bnRzEg0KBXJlYWR5GAEgASgNEg4KBmxlYXNlZBgCIAEoDRIPCgdkZWxheWVkGAMgASgNEgwKBGRvbmUYBCABKA0SDAoEZGVhZBgFIAEoDRIRCgljYW5jZWxsZWQYBiABKA0SDwoHZXhwaXJlZBgHIAEoDSJzCglCYXRjaENhbGwSCgoCaWQYASABKAkSKAoEcGFnZRgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5CYXRjaFBhZ2USEAoIaXNfc2F2ZWQYAyABKAgSEwoGdW5waW5zGAQgASgISACIAQFCCQoHX3VucGlucyJ6CglCYXRjaFBhZ2USDgoGbnVtYmVyGAEgASgNEiMKBWl0ZW1zGAIgAygLMhQuc3BpbGx3YXkuYXBwLnYxLkFkZBIRCgRuZXh0GAMgASgJSACIAQESEgoFZmVuY2UYBCABKAFIAYgBAUIHCgVfbmV4dEIICgZfZmVuY2UipQIKBUJhdGNoEhAKCGlzX2tub3duGAEgASgIEg0KBXBhZ2VzGAIgASgNEhMKBmN1cnNvchgDIAEoCUgAiAEBEhEKCWlzX3NlYWxlZBgEIAEoCBIVCg13YXNfY2FuY2VsbGVkGAUgASgIEg0KBWFkZGVkGAYgASgNEgwKBG9wZW4YByABKA0SDAoEZG9uZRgIIAEoDRIMCgRkZWFkGAkgASgNEhEKCWNhbmNlbGxlZBgKIAEoDRIPCgdleHBpcmVkGAsgASgNEhAKCGlzX3NhdmVkGAwgASgIEhIKBWZlbmNlGA0gASgBSAGIAQESFgoJaXNfcGlubmVkGA4gASgISAKIAQFCCQoHX2N1cnNvckIICgZfZmVuY2VCDAoKX2lzX3Bpbm5lZCJACg9Qcm9kdWNlUmVzcG9uc2USLQoGZXZlbnRzGAEgAygLMh0uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VFdmVudCL6AQoMUHJvZHVjZUV2ZW50EjEKBm9wZW5lZBgBIAEoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlck9wZW5lZEgAEicKBWFkZGVkGAIgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkFkZGVkSAASLgoHcmVmdXNlZBgDIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5BZGRSZWZ1c2VkSAASKwoHb3V0Y29tZRgEIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lSAASKQoGY2FsbGVkGAUgASgLMhcuc3BpbGx3YXkuYXBwLnYxLkNhbGxlZEgAQgYKBGtpbmQiPwoOUHJvZHVjZXJPcGVuZWQSFwoPd2luZG93X2NvbW1hbmRzGAEgASgNEhQKDHdpbmRvd19ieXRlcxgCIAEoDSInCgVBZGRlZBIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJIkcKCkFkZFJlZnVzZWQSDgoGbnVtYmVyGAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCLCAQoHT3V0Y29tZRIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJEgsKA3J1bhgDIAEoDRIQCghwcm92aWRlchgEIAEoCRIQCgZyZXN1bHQYBSABKAxIABIyCgVlcnJvchgGIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASKgoGc3lzdGVtGAcgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIAEIGCgRraW5kIj0KC1dvcmtSZXF1ZXN0Ei4KCGNvbW1hbmRzGAEgAygLMhwuc3BpbGx3YXkuYXBwLnYxLldvcmtDb21tYW5kIoACCgtXb3JrQ29tbWFuZBIrCgRvcGVuGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLk9wZW5Xb3JrZXJIABIQCgZjcmVkaXQYAiABKA1IABIpCgZzZXR0bGUYAyABKAsyFy5zcGlsbHdheS5hcHAudjEuU2V0dGxlSAASLwoJaGVhcnRiZWF0GAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkhlYXJ0YmVhdEgAEicKBWRyYWluGAUgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkRyYWluSAASJQoEc2F2ZRgGIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5TYXZlSABCBgoEa2luZCJNCgpPcGVuV29ya2VyEhIKCmNhcGFiaWxpdHkYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3Qi5gEKBlNldHRsZRIQCghkZWxpdmVyeRgBIAEoBBISCghjb21wbGV0ZRgCIAEoDEgAEiUKBGZhaWwYAyABKAsyFS5zcGlsbHdheS5hcHAudjEuRmFpbEgAEjMKBnJlamVjdBgEIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASEQoHcmVsZWFzZRgFIAEoCUgAEicKBXNsZWVwGAYgASgLMhYuc3BpbGx3YXkuYXBwLnYxLlNsZWVwSAASFgoMdW5rbm93bl9raW5kGAcgASgISABCBgoEa2luZCIyCgVTbGVlcBIQCghkZWxheV9tcxgBIAEoDRIXCg9oYXNfb25seV9sb29rZWQYAiABKAgiLAoEU2F2ZRIQCghkZWxpdmVyeRgBIAEoBBISCgpjaGVja3BvaW50GAIgASgMIkQKBVNhdmVkEhAKCGRlbGl2ZXJ5GAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCKGAQoERmFpbBIwCgVlcnJvchgBIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9yEhUKCGRlbGF5X21zGAIgASgNSACIAQESGAoLaG9sZF9rZXlfbXMYAyABKA1IAYgBAUILCglfZGVsYXlfbXNCDgoMX2hvbGRfa2V5X21zIl0KCUhlYXJ0YmVhdBIQCghkZWxpdmVyeRgBIAEoBBIVCghwcm9ncmVzcxgCIAEoCUgAiAEBEhEKBHN0ZXAYAyABKAlIAYgBAUILCglfcHJvZ3Jlc3NCBwoFX3N0ZXAiBwoFRHJhaW4iOgoMV29ya1Jlc3BvbnNlEioKBmV2ZW50cxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Xb3JrRXZlbnQi8QIKCVdvcmtFdmVudBIvCgZvcGVuZWQYASABKAsyHS5zcGlsbHdheS5hcHAudjEuV29ya2VyT3BlbmVkSAASJQoEaXRlbRgCIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5JdGVtSAASNQoMY2FuY2VsbGF0aW9uGAMgASgLMh0uc3BpbGx3YXkuYXBwLnYxLkNhbmNlbGxhdGlvbkgAEjEKB3JlZnVzZWQYBCABKAsyHi5zcGlsbHdheS5hcHAudjEuU2V0dGxlUmVmdXNlZEgAEi0KCXN1c3BlbmRlZBgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKwoHZHJhaW5lZBgGIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5EcmFpbmVkSAASFQoLY29uY3VycmVuY3kYByABKA1IABInCgVzYXZlZBgIIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5TYXZlZEgAQgYKBGtpbmQiIwoMV29ya2VyT3BlbmVkEhMKC2NvbmN1cnJlbmN5GAEgASgNIsIDCgRJdGVtEhAKCGRlbGl2ZXJ5GAEgASgEEg4KBnRpY2tldBgCIAEoCRIPCgdhdHRlbXB0GAMgASgNEg8KB3JlcXVlc3QYBCABKAwSGAoLZGVhZGxpbmVfbXMYBSABKA1IAIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgBiAEBEg0KBWhvbGRzGAcgASgNEh8KEnNjaGVkdWxlZF9lcG9jaF9tcxgIIAEoBEgCiAEBEhcKD2lzX2xhc3RfYXR0ZW1wdBgJIAEoCBIRCgRraW5kGAogASgJSAOIAQESEgoFYmF0Y2gYCyABKAlIBIgBARIXCgpjaGVja3BvaW50GAwgASgMSAWIAQESEgoKZ2VuZXJhdGlvbhgNIAEoDRIQCgNydW4YDiABKA1IBogBARIdChBjcmVhdGVkX2Vwb2NoX21zGA8gASgBSAeIAQFCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIVChNfc2NoZWR1bGVkX2Vwb2NoX21zQgcKBV9raW5kQggKBl9iYXRjaEINCgtfY2hlY2twb2ludEIGCgRfcnVuQhMKEV9jcmVhdGVkX2Vwb2NoX21zIlwKDENhbmNlbGxhdGlvbhIQCghkZWxpdmVyeRgBIAEoBBIOCgZyZWFzb24YAiABKAkSGQoMaXNfd2l0aGRyYXduGAMgASgISACIAQFCDwoNX2lzX3dpdGhkcmF3biJKCg1TZXR0bGVSZWZ1c2VkEg4KBnRpY2tldBgBIAEoCRIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwiCQoHRHJhaW5lZDKoAQoLV29ya1NlcnZpY2USUAoHUHJvZHVjZRIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlUmVxdWVzdBogLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlUmVzcG9uc2UoATABEkcKBFdvcmsSHC5zcGlsbHdheS5hcHAudjEuV29ya1JlcXVlc3QaHS5zcGlsbHdheS5hcHAudjEuV29ya1Jlc3BvbnNlKAEwAWIGcHJvdG8z", [file_spillway_app_v1_refusal]);
 
 /**
  * The message types that a program was built with. The sidecar compares them with the manifest, and
@@ -267,8 +267,7 @@ export const OpenProducerSchema: GenMessage<OpenProducer> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 4);
 
 /**
- * A new item. Each key works within one queue: that of the whole Demand with
- * `durability: Replicated`, otherwise that of this pod.
+ * A new item.
  *
  * @generated from message spillway.app.v1.Add
  */
@@ -304,101 +303,19 @@ export type Add = Message<"spillway.app.v1.Add"> & {
   confirmedThrough: bigint;
 
   /**
-   * Adds with the same key, kind and request are one item, whoever makes them. At most 256
-   * characters.
-   *
-   * @generated from field: optional string idempotency_key = 5;
-   */
-  idempotencyKey?: string | undefined;
-
-  /**
-   * Items with the same key run one at a time, in order. At most 256 characters.
-   *
-   * @generated from field: optional string ordering_key = 6;
-   */
-  orderingKey?: string | undefined;
-
-  /**
-   * 0 to 9, and 9 is the most urgent. Absent: 4.
-   *
-   * @generated from field: optional uint32 priority = 7;
-   */
-  priority?: number | undefined;
-
-  /**
-   * The item does not start before this time has passed. At most 366 days.
-   *
-   * @generated from field: optional uint64 delay_ms = 8;
-   */
-  delayMs?: bigint | undefined;
-
-  /**
-   * The item expires if it has no result after this time. At most 7 days more than its delay.
-   *
-   * @generated from field: optional uint64 deadline_ms = 9;
-   */
-  deadlineMs?: bigint | undefined;
-
-  /**
-   * W3C trace context, which the worker gets with the item.
-   *
-   * @generated from field: optional string traceparent = 10;
-   */
-  traceparent?: string | undefined;
-
-  /**
-   * Within a priority, keys such as tenants take turns. At most 256 characters.
-   *
-   * @generated from field: optional string fairness_key = 11;
-   */
-  fairnessKey?: string | undefined;
-
-  /**
-   * If an item with this key and kind waits, also for a retry, the add replaces its request and its
-   * delay, and gets its ticket. If it runs, one more may wait behind it. At most 256 characters.
-   *
-   * @generated from field: optional string unique_key = 12;
-   */
-  uniqueKey?: string | undefined;
-
-  /**
-   * Instead of `delay_ms`: the item does not start before this time, in ms since 1970. At most 366
-   * days from now. A time in the past means at once.
-   *
-   * @generated from field: optional uint64 run_at_epoch_ms = 13;
-   */
-  runAtEpochMs?: bigint | undefined;
-
-  /**
    * No `outcome` follows, so no sidecar has to remember the ticket. Set it unless you wait for the
    * outcome. A `watch` can still request it, for as long as the queue retains it.
    *
-   * @generated from field: bool without_outcome = 14;
+   * @generated from field: bool without_outcome = 5;
    */
   withoutOutcome: boolean;
 
   /**
-   * Says which sort of work the item is. Workers get it, and filters select by it. At most 64
-   * characters: letters, digits and `_-.:/`.
+   * Absent: all options have their defaults.
    *
-   * @generated from field: optional string kind = 15;
+   * @generated from field: spillway.app.v1.AddOptions options = 6;
    */
-  kind?: string | undefined;
-
-  /**
-   * Instead of the Demand's `retry.maxAttempts`. 1 to 100.
-   *
-   * @generated from field: optional uint32 max_attempts = 16;
-   */
-  maxAttempts?: number | undefined;
-
-  /**
-   * With `unique_key`: if an item with the key waits or runs, the add gets its ticket, and changes
-   * nothing.
-   *
-   * @generated from field: bool keep_existing = 17;
-   */
-  keepExisting: boolean;
+  options?: AddOptions | undefined;
 };
 
 /**
@@ -407,6 +324,110 @@ export type Add = Message<"spillway.app.v1.Add"> & {
  */
 export const AddSchema: GenMessage<Add> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 5);
+
+/**
+ * The options of a new item. Times are whole numbers, and durations count from the add. Each key
+ * works within one queue: that of the whole Demand, or with `Memory` and `Disk` that of this pod.
+ *
+ * @generated from message spillway.app.v1.AddOptions
+ */
+export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
+  /**
+   * Adds with the same key, kind and request are one item, whoever makes them. At most 256
+   * characters.
+   *
+   * @generated from field: optional string idempotency_key = 1;
+   */
+  idempotencyKey?: string | undefined;
+
+  /**
+   * Items with the same key run one at a time, in order. At most 256 characters.
+   *
+   * @generated from field: optional string ordering_key = 2;
+   */
+  orderingKey?: string | undefined;
+
+  /**
+   * 0 to 9, and 9 is the most urgent. Absent: 4.
+   *
+   * @generated from field: optional uint32 priority = 3;
+   */
+  priority?: number | undefined;
+
+  /**
+   * The item does not start before this time has passed. At most 366 days.
+   *
+   * @generated from field: optional double delay_ms = 4;
+   */
+  delayMs?: number | undefined;
+
+  /**
+   * The item expires if it has no result after this time. At most 7 days more than its delay.
+   *
+   * @generated from field: optional double deadline_ms = 5;
+   */
+  deadlineMs?: number | undefined;
+
+  /**
+   * W3C trace context, which the worker gets with the item.
+   *
+   * @generated from field: optional string traceparent = 6;
+   */
+  traceparent?: string | undefined;
+
+  /**
+   * Within a priority, keys such as tenants take turns. At most 256 characters.
+   *
+   * @generated from field: optional string fairness_key = 7;
+   */
+  fairnessKey?: string | undefined;
+
+  /**
+   * If an item with this key and kind waits, also for a retry, the add replaces its request and its
+   * delay, and gets its ticket. If it runs, one more may wait behind it. At most 256 characters.
+   *
+   * @generated from field: optional string unique_key = 8;
+   */
+  uniqueKey?: string | undefined;
+
+  /**
+   * Instead of `delay_ms`: the item does not start before this time, in ms since 1970. At most 366
+   * days from now. A time in the past means at once.
+   *
+   * @generated from field: optional double run_at_epoch_ms = 9;
+   */
+  runAtEpochMs?: number | undefined;
+
+  /**
+   * Says which sort of work the item is. Workers get it, and filters select by it. At most 64
+   * characters: letters, digits and `_-.:/`.
+   *
+   * @generated from field: optional string kind = 10;
+   */
+  kind?: string | undefined;
+
+  /**
+   * Instead of the Demand's `retry.maxAttempts`. 1 to 100.
+   *
+   * @generated from field: optional uint32 max_attempts = 11;
+   */
+  maxAttempts?: number | undefined;
+
+  /**
+   * With `unique_key`: if an item with the key waits or runs, the add gets its ticket, and changes
+   * nothing.
+   *
+   * @generated from field: optional bool keep_existing = 12;
+   */
+  keepExisting?: boolean | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.AddOptions.
+ * Use `create(AddOptionsSchema)` to create a new message.
+ */
+export const AddOptionsSchema: GenMessage<AddOptions> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 6);
 
 /**
  * Requests the outcome of an item of the stream's Demand. If the item cannot be found, the outcome
@@ -436,7 +457,7 @@ export type Watch = Message<"spillway.app.v1.Watch"> & {
  * Use `create(WatchSchema)` to create a new message.
  */
 export const WatchSchema: GenMessage<Watch> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 6);
+  messageDesc(file_spillway_app_v1_work, 7);
 
 /**
  * A call about the stream's Demand. Each gets one `called`, in any order. At most 32 may be without
@@ -514,7 +535,7 @@ export type Call = Message<"spillway.app.v1.Call"> & {
  * Use `create(CallSchema)` to create a new message.
  */
 export const CallSchema: GenMessage<Call> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 7);
+  messageDesc(file_spillway_app_v1_work, 8);
 
 /**
  * The response to a `call`.
@@ -590,7 +611,7 @@ export type Called = Message<"spillway.app.v1.Called"> & {
  * Use `create(CalledSchema)` to create a new message.
  */
 export const CalledSchema: GenMessage<Called> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 8);
+  messageDesc(file_spillway_app_v1_work, 9);
 
 /**
  * An item at the moment of its call.
@@ -697,7 +718,7 @@ export type ItemStatus = Message<"spillway.app.v1.ItemStatus"> & {
  * Use `create(ItemStatusSchema)` to create a new message.
  */
 export const ItemStatusSchema: GenMessage<ItemStatus> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 9);
+  messageDesc(file_spillway_app_v1_work, 10);
 
 /**
  * A batch that an item has begun.
@@ -732,7 +753,7 @@ export type ItemBatch = Message<"spillway.app.v1.ItemBatch"> & {
  * Use `create(ItemBatchSchema)` to create a new message.
  */
 export const ItemBatchSchema: GenMessage<ItemBatch> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 10);
+  messageDesc(file_spillway_app_v1_work, 11);
 
 /**
  * Selects the items that match all fields that are set.
@@ -817,7 +838,7 @@ export type ItemFilter = Message<"spillway.app.v1.ItemFilter"> & {
  * Use `create(ItemFilterSchema)` to create a new message.
  */
 export const ItemFilterSchema: GenMessage<ItemFilter> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 11);
+  messageDesc(file_spillway_app_v1_work, 12);
 
 /**
  * Requests a page of items, in the order in which the queue has accepted them.
@@ -852,7 +873,7 @@ export type ListItems = Message<"spillway.app.v1.ListItems"> & {
  * Use `create(ListItemsSchema)` to create a new message.
  */
 export const ListItemsSchema: GenMessage<ListItems> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 12);
+  messageDesc(file_spillway_app_v1_work, 13);
 
 /**
  * The response to `list`.
@@ -880,7 +901,7 @@ export type ItemPage = Message<"spillway.app.v1.ItemPage"> & {
  * Use `create(ItemPageSchema)` to create a new message.
  */
 export const ItemPageSchema: GenMessage<ItemPage> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 13);
+  messageDesc(file_spillway_app_v1_work, 14);
 
 /**
  * Handles one slice of the items that match a filter, so that the queue goes on meanwhile. Send it
@@ -940,7 +961,7 @@ export type Bulk = Message<"spillway.app.v1.Bulk"> & {
  * Use `create(BulkSchema)` to create a new message.
  */
 export const BulkSchema: GenMessage<Bulk> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 14);
+  messageDesc(file_spillway_app_v1_work, 15);
 
 /**
  * The response to `bulk`.
@@ -982,7 +1003,7 @@ export type BulkSlice = Message<"spillway.app.v1.BulkSlice"> & {
  * Use `create(BulkSliceSchema)` to create a new message.
  */
 export const BulkSliceSchema: GenMessage<BulkSlice> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 15);
+  messageDesc(file_spillway_app_v1_work, 16);
 
 /**
  * The items in each state. Those that have ended count while they are retained.
@@ -1045,7 +1066,7 @@ export type ItemCounts = Message<"spillway.app.v1.ItemCounts"> & {
  * Use `create(ItemCountsSchema)` to create a new message.
  */
 export const ItemCountsSchema: GenMessage<ItemCounts> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 16);
+  messageDesc(file_spillway_app_v1_work, 17);
 
 /**
  * A batch is a group of items that another item, its parent, adds in pages and then waits for. The
@@ -1091,7 +1112,7 @@ export type BatchCall = Message<"spillway.app.v1.BatchCall"> & {
  * Use `create(BatchCallSchema)` to create a new message.
  */
 export const BatchCallSchema: GenMessage<BatchCall> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 17);
+  messageDesc(file_spillway_app_v1_work, 18);
 
 /**
  * See BatchCall.page.
@@ -1136,7 +1157,7 @@ export type BatchPage = Message<"spillway.app.v1.BatchPage"> & {
  * Use `create(BatchPageSchema)` to create a new message.
  */
 export const BatchPageSchema: GenMessage<BatchPage> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 18);
+  messageDesc(file_spillway_app_v1_work, 19);
 
 /**
  * One committed state of a batch. It has ended when it is sealed and no item is open.
@@ -1248,7 +1269,7 @@ export type Batch = Message<"spillway.app.v1.Batch"> & {
  * Use `create(BatchSchema)` to create a new message.
  */
 export const BatchSchema: GenMessage<Batch> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 19);
+  messageDesc(file_spillway_app_v1_work, 20);
 
 /**
  * A batch of events for a producer.
@@ -1269,7 +1290,7 @@ export type ProduceResponse = Message<"spillway.app.v1.ProduceResponse"> & {
  * Use `create(ProduceResponseSchema)` to create a new message.
  */
 export const ProduceResponseSchema: GenMessage<ProduceResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 20);
+  messageDesc(file_spillway_app_v1_work, 21);
 
 /**
  * One event for a producer.
@@ -1330,7 +1351,7 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
  * Use `create(ProduceEventSchema)` to create a new message.
  */
 export const ProduceEventSchema: GenMessage<ProduceEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 21);
+  messageDesc(file_spillway_app_v1_work, 22);
 
 /**
  * The flow-control window. If a producer exceeds it, the sidecar closes the stream.
@@ -1358,7 +1379,7 @@ export type ProducerOpened = Message<"spillway.app.v1.ProducerOpened"> & {
  * Use `create(ProducerOpenedSchema)` to create a new message.
  */
 export const ProducerOpenedSchema: GenMessage<ProducerOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 22);
+  messageDesc(file_spillway_app_v1_work, 23);
 
 /**
  * The response to an `add` or a `watch`.
@@ -1386,7 +1407,7 @@ export type Added = Message<"spillway.app.v1.Added"> & {
  * Use `create(AddedSchema)` to create a new message.
  */
 export const AddedSchema: GenMessage<Added> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 23);
+  messageDesc(file_spillway_app_v1_work, 24);
 
 /**
  * The response to an `add` that was refused.
@@ -1414,7 +1435,7 @@ export type AddRefused = Message<"spillway.app.v1.AddRefused"> & {
  * Use `create(AddRefusedSchema)` to create a new message.
  */
 export const AddRefusedSchema: GenMessage<AddRefused> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 24);
+  messageDesc(file_spillway_app_v1_work, 25);
 
 /**
  * How an item finished.
@@ -1487,7 +1508,7 @@ export type Outcome = Message<"spillway.app.v1.Outcome"> & {
  * Use `create(OutcomeSchema)` to create a new message.
  */
 export const OutcomeSchema: GenMessage<Outcome> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 25);
+  messageDesc(file_spillway_app_v1_work, 26);
 
 /**
  * A batch of a worker's commands.
@@ -1508,7 +1529,7 @@ export type WorkRequest = Message<"spillway.app.v1.WorkRequest"> & {
  * Use `create(WorkRequestSchema)` to create a new message.
  */
 export const WorkRequestSchema: GenMessage<WorkRequest> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 26);
+  messageDesc(file_spillway_app_v1_work, 27);
 
 /**
  * One command of a worker.
@@ -1578,7 +1599,7 @@ export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
  * Use `create(WorkCommandSchema)` to create a new message.
  */
 export const WorkCommandSchema: GenMessage<WorkCommand> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 27);
+  messageDesc(file_spillway_app_v1_work, 28);
 
 /**
  * Names the Capability.
@@ -1606,7 +1627,7 @@ export type OpenWorker = Message<"spillway.app.v1.OpenWorker"> & {
  * Use `create(OpenWorkerSchema)` to create a new message.
  */
 export const OpenWorkerSchema: GenMessage<OpenWorker> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 28);
+  messageDesc(file_spillway_app_v1_work, 29);
 
 /**
  * The settlement of an attempt.
@@ -1683,7 +1704,7 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
  * Use `create(SettleSchema)` to create a new message.
  */
 export const SettleSchema: GenMessage<Settle> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 29);
+  messageDesc(file_spillway_app_v1_work, 30);
 
 /**
  * See Settle.sleep. The item keeps its ordering key.
@@ -1711,7 +1732,7 @@ export type Sleep = Message<"spillway.app.v1.Sleep"> & {
  * Use `create(SleepSchema)` to create a new message.
  */
 export const SleepSchema: GenMessage<Sleep> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 30);
+  messageDesc(file_spillway_app_v1_work, 31);
 
 /**
  * Replaces the checkpoint of an item, which each later delivery has. Each `save` gets one `saved`.
@@ -1743,7 +1764,7 @@ export type Save = Message<"spillway.app.v1.Save"> & {
  * Use `create(SaveSchema)` to create a new message.
  */
 export const SaveSchema: GenMessage<Save> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 31);
+  messageDesc(file_spillway_app_v1_work, 32);
 
 /**
  * The response to a `save`.
@@ -1773,7 +1794,7 @@ export type Saved = Message<"spillway.app.v1.Saved"> & {
  * Use `create(SavedSchema)` to create a new message.
  */
 export const SavedSchema: GenMessage<Saved> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 32);
+  messageDesc(file_spillway_app_v1_work, 33);
 
 /**
  * A failed attempt.
@@ -1809,7 +1830,7 @@ export type Fail = Message<"spillway.app.v1.Fail"> & {
  * Use `create(FailSchema)` to create a new message.
  */
 export const FailSchema: GenMessage<Fail> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 33);
+  messageDesc(file_spillway_app_v1_work, 34);
 
 /**
  * Reports the progress of an attempt.
@@ -1845,7 +1866,7 @@ export type Heartbeat = Message<"spillway.app.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 34);
+  messageDesc(file_spillway_app_v1_work, 35);
 
 /**
  * Stops the delivery of items.
@@ -1860,7 +1881,7 @@ export type Drain = Message<"spillway.app.v1.Drain"> & {
  * Use `create(DrainSchema)` to create a new message.
  */
 export const DrainSchema: GenMessage<Drain> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 35);
+  messageDesc(file_spillway_app_v1_work, 36);
 
 /**
  * A batch of events for a worker.
@@ -1881,7 +1902,7 @@ export type WorkResponse = Message<"spillway.app.v1.WorkResponse"> & {
  * Use `create(WorkResponseSchema)` to create a new message.
  */
 export const WorkResponseSchema: GenMessage<WorkResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 36);
+  messageDesc(file_spillway_app_v1_work, 37);
 
 /**
  * One event for a worker.
@@ -1966,7 +1987,7 @@ export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
  * Use `create(WorkEventSchema)` to create a new message.
  */
 export const WorkEventSchema: GenMessage<WorkEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 37);
+  messageDesc(file_spillway_app_v1_work, 38);
 
 /**
  * The stream is open.
@@ -1987,7 +2008,7 @@ export type WorkerOpened = Message<"spillway.app.v1.WorkerOpened"> & {
  * Use `create(WorkerOpenedSchema)` to create a new message.
  */
 export const WorkerOpenedSchema: GenMessage<WorkerOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 38);
+  messageDesc(file_spillway_app_v1_work, 39);
 
 /**
  * An attempt at an item.
@@ -2106,7 +2127,7 @@ export type Item = Message<"spillway.app.v1.Item"> & {
  * Use `create(ItemSchema)` to create a new message.
  */
 export const ItemSchema: GenMessage<Item> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 39);
+  messageDesc(file_spillway_app_v1_work, 40);
 
 /**
  * The producer has cancelled the item, or its lease was lost.
@@ -2141,7 +2162,7 @@ export type Cancellation = Message<"spillway.app.v1.Cancellation"> & {
  * Use `create(CancellationSchema)` to create a new message.
  */
 export const CancellationSchema: GenMessage<Cancellation> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 40);
+  messageDesc(file_spillway_app_v1_work, 41);
 
 /**
  * Why a `settle` did not take effect.
@@ -2169,7 +2190,7 @@ export type SettleRefused = Message<"spillway.app.v1.SettleRefused"> & {
  * Use `create(SettleRefusedSchema)` to create a new message.
  */
 export const SettleRefusedSchema: GenMessage<SettleRefused> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 41);
+  messageDesc(file_spillway_app_v1_work, 42);
 
 /**
  * No item follows.
@@ -2184,7 +2205,7 @@ export type Drained = Message<"spillway.app.v1.Drained"> & {
  * Use `create(DrainedSchema)` to create a new message.
  */
 export const DrainedSchema: GenMessage<Drained> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 42);
+  messageDesc(file_spillway_app_v1_work, 43);
 
 /**
  * Pull work. Open one stream for each Demand and each Capability that the program uses.

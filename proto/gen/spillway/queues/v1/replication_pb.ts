@@ -8,6 +8,8 @@
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { AddOptions } from "../../app/v1/work_pb.ts";
+import { file_spillway_app_v1_work } from "../../app/v1/work_pb.ts";
 import type { ItemInfo, Records } from "./queues_pb.ts";
 import { file_spillway_queues_v1_queues } from "./queues_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
@@ -16,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/replication.proto.
  */
 export const file_spillway_queues_v1_replication: GenFile = /*@__PURE__*/
-  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSKMAwoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIABIyCglyZXN0b3JpbmcYCCABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuUmVzdG9yaW5nSABCBgoEa2luZCKwAQoEVGVybRIOCgZudW1iZXIYASABKAESEAoIcXVldWVfaWQYAiABKAESKwoHcHJpbWFyeRgDIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISFQoNcHJpbWFyeV9zaW5jZRgEIAEoARIqCgZiYWNrdXAYBSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuTWVtYmVyEhYKDmZpbmlzaGVkX3NpbmNlGAYgASgBIi4KBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhMKC2luY2FybmF0aW9uGAIgASgBIi4KB1ZlcnNpb24SFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIMCgR0aWNrGAIgASgBIqMCCgdDaGFuZ2VzEiwKB3JlY29yZHMYASABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuUmVjb3JkcxINCgVpbmRleBgCIAEoARIsCgd2ZXJzaW9uGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SKQoEYmFzZRgEIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhMKC3Byb3Bvc2VkX2luGAUgASgBEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBEhQKDGlzX3F1aWVzY2VudBgIIAEoCBIqCgZjaGFyZ2UYCSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlIq0BCglDb25maXJtZWQSFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIOCgZzdHJlYW0YAiABKA0SDQoFaW5kZXgYAyABKAESKQoFbGltaXQYBCABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlEioKBm90aGVycxgFIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFyZ2USEwoLaXNfZGVjbGluZWQYBiABKAgidgoGQ2hhcmdlEhIKCmhlYXBfYnl0ZXMYASABKAESEwoLdG90YWxfYnl0ZXMYAiABKAESEwoLZW5kZWRfYnl0ZXMYAyABKAESGAoQZXhwZW5kYWJsZV9ieXRlcxgEIAEoARIUCgxiYXRjaF93ZWlnaHQYBSABKAEiBwoFUHJvYmUiBwoFQWxpdmUiCwoJUmVzdG9yaW5nIn8KB0ZvcndhcmQSDQoFcm91bmQYASABKAESLgoEYWRkcxgCIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5Gb3J3YXJkZWRBZGQSEQoJYWJhbmRvbmVkGAMgAygBEg8KB3dhdGNoZWQYBCADKAkSEQoJdW53YXRjaGVkGAcgAygJIs4FCgxGb3J3YXJkZWRBZGQSDgoGbnVtYmVyGAEgASgBEg4KBnRpY2tldBgCIAEoCRIPCgdyZXF1ZXN0GAMgASgMEhQKDGNvbnRyYWN0X3RhZxgEIAEoDRITCgtwcm9kdWNlcl9pZBgFIAEoCRISCgphZGRfbnVtYmVyGAYgASgBEhkKEWNvbmZpcm1lZF90aHJvdWdoGAcgASgBEhEKCWlzX3JlcGVhdBgIIAEoCBIRCglpc19sb29rdXAYCSABKAgSHAoPaWRlbXBvdGVuY3lfa2V5GAogASgJSACIAQESGQoMb3JkZXJpbmdfa2V5GAsgASgJSAGIAQESFQoIcHJpb3JpdHkYDCABKA1IAogBARIVCghkZWxheV9tcxgNIAEoAUgDiAEBEhgKC2RlYWRsaW5lX21zGA4gASgBSASIAQESGAoLdHJhY2VwYXJlbnQYDyABKAlIBYgBARIZCgxmYWlybmVzc19rZXkYESABKAlIBogBARIXCgp1bmlxdWVfa2V5GBIgASgJSAeIAQESHAoPcnVuX2F0X2Vwb2NoX21zGBMgASgBSAiIAQESFwoPd2l0aG91dF9vdXRjb21lGBQgASgIEhEKBGtpbmQYFSABKAlICYgBARIZCgxtYXhfYXR0ZW1wdHMYFiABKA1ICogBARIaCg1rZWVwX2V4aXN0aW5nGBcgASgISAuIAQFCEgoQX2lkZW1wb3RlbmN5X2tleUIPCg1fb3JkZXJpbmdfa2V5QgsKCV9wcmlvcml0eUILCglfZGVsYXlfbXNCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIPCg1fZmFpcm5lc3Nfa2V5Qg0KC191bmlxdWVfa2V5QhIKEF9ydW5fYXRfZXBvY2hfbXNCBwoFX2tpbmRCDwoNX21heF9hdHRlbXB0c0IQCg5fa2VlcF9leGlzdGluZyJyCgdSZXN1bHRzEg0KBXJvdW5kGAEgASgBEisKBGFkZHMYAiADKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVzdWx0EisKBWVuZGVkGAMgAygLMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1JbmZvImsKCUFkZFJlc3VsdBIOCgZudW1iZXIYASABKAESDgoGdGlja2V0GAIgASgJEg0KBXN0YXRlGAMgASgJEi8KB3JlZnVzYWwYBCABKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVmdXNhbCLQAQoKQWRkUmVmdXNhbBIMCgRjb2RlGAEgASgJEg4KBmRldGFpbBgCIAEoCRIbCg5yZXRyeV9hZnRlcl9tcxgDIAEoAUgAiAEBEhIKBWJvdW5kGAQgASgBSAGIAQESGQoMdmFsdWVfbnVtYmVyGAUgASgBSAKIAQESGQoMdmFsdWVfc3RyaW5nGAYgASgJSAOIAQFCEQoPX3JldHJ5X2FmdGVyX21zQggKBl9ib3VuZEIPCg1fdmFsdWVfbnVtYmVyQg8KDV92YWx1ZV9zdHJpbmdiBnByb3RvMw", [file_spillway_queues_v1_queues]);
+  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSKMAwoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIABIyCglyZXN0b3JpbmcYCCABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuUmVzdG9yaW5nSABCBgoEa2luZCKwAQoEVGVybRIOCgZudW1iZXIYASABKAESEAoIcXVldWVfaWQYAiABKAESKwoHcHJpbWFyeRgDIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISFQoNcHJpbWFyeV9zaW5jZRgEIAEoARIqCgZiYWNrdXAYBSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuTWVtYmVyEhYKDmZpbmlzaGVkX3NpbmNlGAYgASgBIi4KBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhMKC2luY2FybmF0aW9uGAIgASgBIi4KB1ZlcnNpb24SFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIMCgR0aWNrGAIgASgBIqMCCgdDaGFuZ2VzEiwKB3JlY29yZHMYASABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuUmVjb3JkcxINCgVpbmRleBgCIAEoARIsCgd2ZXJzaW9uGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SKQoEYmFzZRgEIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhMKC3Byb3Bvc2VkX2luGAUgASgBEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBEhQKDGlzX3F1aWVzY2VudBgIIAEoCBIqCgZjaGFyZ2UYCSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlIq0BCglDb25maXJtZWQSFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIOCgZzdHJlYW0YAiABKA0SDQoFaW5kZXgYAyABKAESKQoFbGltaXQYBCABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlEioKBm90aGVycxgFIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFyZ2USEwoLaXNfZGVjbGluZWQYBiABKAgidgoGQ2hhcmdlEhIKCmhlYXBfYnl0ZXMYASABKAESEwoLdG90YWxfYnl0ZXMYAiABKAESEwoLZW5kZWRfYnl0ZXMYAyABKAESGAoQZXhwZW5kYWJsZV9ieXRlcxgEIAEoARIUCgxiYXRjaF93ZWlnaHQYBSABKAEiBwoFUHJvYmUiBwoFQWxpdmUiCwoJUmVzdG9yaW5nIn8KB0ZvcndhcmQSDQoFcm91bmQYASABKAESLgoEYWRkcxgCIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5Gb3J3YXJkZWRBZGQSEQoJYWJhbmRvbmVkGAMgAygBEg8KB3dhdGNoZWQYBCADKAkSEQoJdW53YXRjaGVkGAcgAygJIoYCCgxGb3J3YXJkZWRBZGQSDgoGbnVtYmVyGAEgASgBEg4KBnRpY2tldBgCIAEoCRIPCgdyZXF1ZXN0GAMgASgMEhQKDGNvbnRyYWN0X3RhZxgEIAEoDRITCgtwcm9kdWNlcl9pZBgFIAEoCRISCgphZGRfbnVtYmVyGAYgASgBEhkKEWNvbmZpcm1lZF90aHJvdWdoGAcgASgBEhEKCWlzX3JlcGVhdBgIIAEoCBIRCglpc19sb29rdXAYCSABKAgSFwoPd2l0aG91dF9vdXRjb21lGAogASgIEiwKB29wdGlvbnMYCyABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkT3B0aW9ucyJyCgdSZXN1bHRzEg0KBXJvdW5kGAEgASgBEisKBGFkZHMYAiADKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVzdWx0EisKBWVuZGVkGAMgAygLMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1JbmZvImsKCUFkZFJlc3VsdBIOCgZudW1iZXIYASABKAESDgoGdGlja2V0GAIgASgJEg0KBXN0YXRlGAMgASgJEi8KB3JlZnVzYWwYBCABKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVmdXNhbCLQAQoKQWRkUmVmdXNhbBIMCgRjb2RlGAEgASgJEg4KBmRldGFpbBgCIAEoCRIbCg5yZXRyeV9hZnRlcl9tcxgDIAEoAUgAiAEBEhIKBWJvdW5kGAQgASgBSAGIAQESGQoMdmFsdWVfbnVtYmVyGAUgASgBSAKIAQESGQoMdmFsdWVfc3RyaW5nGAYgASgJSAOIAQFCEQoPX3JldHJ5X2FmdGVyX21zQggKBl9ib3VuZEIPCg1fdmFsdWVfbnVtYmVyQg8KDV92YWx1ZV9zdHJpbmdiBnByb3RvMw", [file_spillway_app_v1_work, file_spillway_queues_v1_queues]);
 
 /**
  * A message from one pod of a Demand to another.
@@ -490,7 +492,7 @@ export const ForwardSchema: GenMessage<Forward> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_replication, 10);
 
 /**
- * An add, with the options of spillway.app.v1.
+ * A program's add.
  *
  * @generated from message spillway.queues.v1.ForwardedAdd
  */
@@ -559,95 +561,18 @@ export type ForwardedAdd = Message<"spillway.queues.v1.ForwardedAdd"> & {
   isLookup: boolean;
 
   /**
-   * Adds with the same key get the same item.
-   *
-   * @generated from field: optional string idempotency_key = 10;
-   */
-  idempotencyKey?: string | undefined;
-
-  /**
-   * At most one item with this key runs at a time.
-   *
-   * @generated from field: optional string ordering_key = 11;
-   */
-  orderingKey?: string | undefined;
-
-  /**
-   * 0 to 9.
-   *
-   * @generated from field: optional uint32 priority = 12;
-   */
-  priority?: number | undefined;
-
-  /**
-   * The time before the item may be granted.
-   *
-   * @generated from field: optional double delay_ms = 13;
-   */
-  delayMs?: number | undefined;
-
-  /**
-   * The time until the item expires.
-   *
-   * @generated from field: optional double deadline_ms = 14;
-   */
-  deadlineMs?: number | undefined;
-
-  /**
-   * W3C trace context.
-   *
-   * @generated from field: optional string traceparent = 15;
-   */
-  traceparent?: string | undefined;
-
-  /**
-   * Within a priority, keys take turns.
-   *
-   * @generated from field: optional string fairness_key = 17;
-   */
-  fairnessKey?: string | undefined;
-
-  /**
-   * A later add with this key replaces the request of an item that waits.
-   *
-   * @generated from field: optional string unique_key = 18;
-   */
-  uniqueKey?: string | undefined;
-
-  /**
-   * Instead of a delay, in ms since 1970. The primary compares it with its own wall clock.
-   *
-   * @generated from field: optional double run_at_epoch_ms = 19;
-   */
-  runAtEpochMs?: number | undefined;
-
-  /**
    * The sender does not await the outcome. It may still do so later, with Forward.watched.
    *
-   * @generated from field: bool without_outcome = 20;
+   * @generated from field: bool without_outcome = 10;
    */
   withoutOutcome: boolean;
 
   /**
-   * The sort of work.
+   * Absent: the add has none.
    *
-   * @generated from field: optional string kind = 21;
+   * @generated from field: spillway.app.v1.AddOptions options = 11;
    */
-  kind?: string | undefined;
-
-  /**
-   * Instead of the Demand's `retry.maxAttempts`.
-   *
-   * @generated from field: optional uint32 max_attempts = 22;
-   */
-  maxAttempts?: number | undefined;
-
-  /**
-   * An open item with the same unique key stays as it is.
-   *
-   * @generated from field: optional bool keep_existing = 23;
-   */
-  keepExisting?: boolean | undefined;
+  options?: AddOptions | undefined;
 };
 
 /**

@@ -119,7 +119,7 @@ describe("the items of a Demand", () => {
     await ticket.id;
     const [add] = host.demandEndpoints[0]?.adds ?? [];
     expect(fromBinary(Text, add?.request ?? new Uint8Array()).value).toBe("a");
-    expect(add).toMatchObject(options);
+    expect(add).toMatchObject({ options });
   });
 
   test.each([

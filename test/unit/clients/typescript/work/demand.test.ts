@@ -277,7 +277,7 @@ describe("addMany", () => {
     const { demand, link } = open();
     const items = await demand.addMany(numbers([], 2_500), (_, at) => ({ uniqueKey: `k${at}` }));
     expect(items.map(({ id }) => id)).toEqual(link.adds.map(({ number }) => `ticket-${number}`));
-    expect(link.adds.map(({ uniqueKey }) => uniqueKey)).toEqual(items.map((_, at) => `k${at}`));
+    expect(link.adds.map((it) => it.options?.uniqueKey)).toEqual(items.map((_, at) => `k${at}`));
   });
 
   test.each([

@@ -236,7 +236,7 @@ async function onSmallVolume() {
   const { work } = await cluster.start("producer", { demands, openStore: () => log });
   const request = new Uint8Array(mebibyte);
   return (key: string, signal?: AbortSignal, bytes = request) =>
-    work.add("echo", bytes, { idempotencyKey: key }, signal);
+    work.add("echo", bytes, { idempotencyKey: key }, { signal });
 }
 
 test("repeated adds of one item do not use up the disk quota", async () => {

@@ -117,7 +117,7 @@ describe("an add", () => {
     const adder = pods.role("forwarder");
     await pods.add(pods.role("backup"));
     const gone = new AbortController();
-    const withdrawn = adder.work.add("echo", noBytes, {}, gone.signal);
+    const withdrawn = adder.work.add("echo", noBytes, {}, { signal: gone.signal });
     const waiting = adder.work.add("echo", noBytes, {});
     await pods.cluster.time.elapse(25_000);
     await pods.kill(pods.role("primary"));

@@ -32,7 +32,7 @@ describe("a page", () => {
   test("gives each item its options and the batch's id", () => {
     const queue = new FailingOver();
     const urgent = { kind: "mail", priority: 9, maxAttempts: 1, request: Uint8Array.of(7) };
-    addPage(queue.rig, id, [{ delayMs: 5n }, {}, { runAtEpochMs: 9_000n }, urgent]);
+    addPage(queue.rig, id, [{ delayMs: 5 }, {}, { runAtEpochMs: 9_000 }, urgent]);
     const delivery = { kind: "mail", batch: id, isLastAttempt: true, request: urgent.request };
     expect(queue.take()).toMatchObject(delivery);
     expect(queue.rig.list({ state: "delayed" })).toHaveLength(2);
@@ -42,7 +42,7 @@ describe("a page", () => {
     [id, { idempotencyKey: "k" }],
     [id, { uniqueKey: "k" }],
     [id, { kind: "no kind" }],
-    [id, { runAtEpochMs: 9_000_000_000_000n }],
+    [id, { runAtEpochMs: 9_000_000_000_000 }],
     ["5.parent.0.mails", {}],
     ["mails", {}],
   ])("of %s with %o is refused as a whole, and leaves no record", (name, child) => {
@@ -79,7 +79,7 @@ describe("a page", () => {
 describe("the counts", () => {
   test("follow each way in which a child ends, and outlive the children", () => {
     const queue = new FailingOver({ retention: { maxItems: 0 } });
-    addPage(queue.rig, id, [{}, {}, {}, {}, { deadlineMs: 500n }, {}]);
+    addPage(queue.rig, id, [{}, {}, {}, {}, { deadlineMs: 500 }, {}]);
     for (const end of ["complete", "reject", "reject"] as const) {
       queue.take();
       queue.worker[end]();
@@ -97,7 +97,7 @@ describe("the counts", () => {
   test("match the items after any history, and the memory returns to zero", () => {
     const actions: ((queue: FailingOver) => unknown)[] = [
       ({ rig }) =>
-        addPage(rig, id, [{ kind: "k" }, { deadlineMs: 900n }], {
+        addPage(rig, id, [{ kind: "k" }, { deadlineMs: 900 }], {
           number: look(rig).pages,
           next: "ab",
         }),

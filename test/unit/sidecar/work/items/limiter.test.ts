@@ -3,7 +3,6 @@ import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Rate } from "../../../../../runtime/pure/token-bucket.ts";
 import { maxIdleKeys } from "../../../../../sidecar/work/items/limiter.ts";
-import type { AddOptions } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 import { type PartialDemandOptions, queueOptions } from "../../../../support/engine-options.ts";
 import {
@@ -14,6 +13,7 @@ import {
   stepsOf,
   unblockedItems,
 } from "../../../../support/queue-steps.ts";
+import type { AddOptions } from "../../../../../sidecar/work/core/add-options.ts";
 
 const keyOf = ({ options }: SeenItem): string => options.fairnessKey ?? "";
 /** Intervals are whole milliseconds, so that the model and the engine round alike. */

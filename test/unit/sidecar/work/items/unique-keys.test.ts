@@ -1,7 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ItemState } from "../../../../../sidecar/work/core/item.ts";
-import type { AddOptions } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import {
   mixedAdds,
@@ -10,6 +9,7 @@ import {
   type Step,
   stepsOf,
 } from "../../../../support/queue-steps.ts";
+import type { AddOptions } from "../../../../../sidecar/work/core/add-options.ts";
 
 const keys: AddOptions[] = [
   { uniqueKey: "x" },
@@ -155,6 +155,16 @@ test("an item behind a running one shows UNIQUE_KEY_BLOCKED, and a redrive is re
     { code: "UNIQUE_KEY_BLOCKED", ticket },
   ]);
   expect(rig.redrive(dead)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT", value: "x" } });
+});
+
+test("an add replaces all options of an item but its priority and its keys", () => {
+  const rig = new DemandRig();
+  const fixed = { uniqueKey: "x", priority: 7, fairnessKey: "a", idempotencyKey: "first" };
+  const sequence = rig.add({ ...fixed, maxAttempts: 2, traceparent: "old" });
+  rig.add({ uniqueKey: "x", priority: 1, fairnessKey: "b", idempotencyKey: "b", maxAttempts: 3 });
+  const { options } = rig.queue.record(sequence, rig.nowMs) ?? {};
+  expect(options).toMatchObject({ ...fixed, maxAttempts: 3 });
+  expect(options?.traceparent).toBeUndefined();
 });
 
 const x = { uniqueKey: "x" };

@@ -8,7 +8,10 @@ import { NodeCluster } from "../../../../support/node-cluster.ts";
 import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
 
 const id = "1.parent.0.mails";
-const page = create(BatchCallSchema, { id, page: { items: [{ kind: "mail" }, {}], next: "a" } });
+const page = create(BatchCallSchema, {
+  id,
+  page: { items: [{ options: { kind: "mail" } }, {}], next: "a" },
+});
 const look = create(BatchCallSchema, { id });
 const checkpoint = Uint8Array.of(7);
 

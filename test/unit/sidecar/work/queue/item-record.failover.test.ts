@@ -7,7 +7,6 @@ import { fromBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { ItemSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import type { AddOptions } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { ItemStore } from "../../../../../sidecar/work/items/item-store.ts";
 import type {
   Checkpoint,
@@ -19,6 +18,7 @@ import type {
 import { encodeItem } from "../../../../../sidecar/work/wire/record-codec.ts";
 import { addPage } from "../../../../support/batch-pages.ts";
 import { restoreAtOnce } from "../../../../support/queue-steps.ts";
+import { splitAdd, type TestAdd } from "../../../../support/split-add.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 
 /** These fields describe an item's place in one process, and are rebuilt by the next. */
@@ -43,7 +43,7 @@ const onlyIn: Readonly<Record<string, readonly ItemState[]>> = {
   startedAtMs: ["done"],
 };
 
-type AllOptions = Required<Omit<AddOptions, "withoutOutcome" | "waiter">>;
+type AllOptions = Required<Omit<TestAdd, "withoutOutcome" | "waiter" | "$typeName" | "$unknown">>;
 
 const key = fc.string({ minLength: 1, maxLength: 4 });
 const addOptions: { [Name in keyof AllOptions]: fc.Arbitrary<AllOptions[Name]> } = {
@@ -72,7 +72,7 @@ const ofWorkers = [...settlements, "grant", "start", "hold", "save", "sleep"] as
 const actions = [...ofWorkers, "add", "page", "cancel", "redrive", "restart"] as const;
 
 interface History {
-  readonly adds: { options: AddOptions; request: Uint8Array; contractTag: number }[];
+  readonly adds: { options: TestAdd; request: Uint8Array; contractTag: number }[];
   readonly steps: { action: (typeof actions)[number]; thenMs: number }[];
 }
 
@@ -173,7 +173,9 @@ function itemsOf({ queue, nowMs }: DemandRig): object[] {
 /** Fails over after each step. @returns the items as they were before and after each failover. */
 function run({ adds, steps }: History) {
   let rig = newPrimary("web");
-  for (const [call, add] of adds.entries()) rig.handle({ type: "add", call, ...add });
+  for (const [call, add] of adds.entries()) {
+    rig.handle({ type: "add", call, ...add, ...splitAdd(add.options) });
+  }
   const [before, after]: [object[], object[]] = [[], []];
   for (const [index, { action, thenMs }] of steps.entries()) {
     act(rig, action, `worker-${index}`);

@@ -8,7 +8,7 @@ import {
   reviewTerm,
   type Term,
 } from "../../../../../sidecar/terms/queue-term.ts";
-import type { AddOptions, DemandReply } from "../../../../../sidecar/work/queue/demand-events.ts";
+import type { DemandReply } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { DemandQueue } from "../../../../../sidecar/work/queue/demand-queue.ts";
 import { type Charge, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
@@ -20,6 +20,7 @@ import {
 } from "../../../../../sidecar/work/replication/index.ts";
 import { type PartialDemandOptions, queueOptions } from "../../../../support/engine-options.ts";
 import { SeededRandom } from "../../../../support/seeded-random.ts";
+import { splitAdd, type TestAdd } from "../../../../support/split-add.ts";
 
 const contract = {
   request: "test.Request",
@@ -100,13 +101,13 @@ export class PodsRig {
     this.#settle();
   }
 
-  addInput(options: AddOptions = {}, sizeBytes = 1) {
+  addInput(options: TestAdd = {}, sizeBytes = 1) {
     const call = ++this.#lastNumber;
-    return { type: "add", call, request: new Uint8Array(sizeBytes), options } as const;
+    return { type: "add", call, request: new Uint8Array(sizeBytes), ...splitAdd(options) } as const;
   }
 
   /** @returns a function that gives the reply, once there is one. */
-  add(nodeId: string, options?: AddOptions, sizeBytes?: number): () => DemandReply | undefined {
+  add(nodeId: string, options?: TestAdd, sizeBytes?: number): () => DemandReply | undefined {
     const input = this.addInput(options, sizeBytes);
     this.give(nodeId, input);
     return () => this.all("reply").find(({ call }) => call === input.call)?.reply;

@@ -26,11 +26,12 @@ test("two replicas of an item together take less heap than one is charged", {
   tags: "slow",
 }, () => {
   const rig = encodedRig();
+  const options = { kind: "mail", delayMs: 5e9, deadlineMs: 5.1e9, traceparent: "0".repeat(55) };
   const beforeBytes = usedHeapBytes(rig);
   for (let page = 0; page < 20; page++) {
     const keyOf = (index: number) => `${String(page)}-${String(index)}`.padEnd(36, "-");
     const inputs = Array.from({ length: 1_000 }, (_, index) =>
-      rig.addInput({ idempotencyKey: keyOf(index), withoutOutcome: true }, 8),
+      rig.addInput({ ...options, idempotencyKey: keyOf(index), withoutOutcome: true }, 8),
     );
     rig.give("b", ...inputs);
   }
@@ -38,6 +39,15 @@ test("two replicas of an item together take less heap than one is charged", {
   expect(rig.pod("c").charge).toMatchObject(rig.queue.charge);
   expect(heapBytes).toBeLessThan(rig.queue.charge.heapBytes);
   expect(heapBytes).toBeGreaterThan(rig.queue.charge.heapBytes / 2);
+});
+
+test("an item without options holds no message for them, open or ended", () => {
+  const rig = encodedRig();
+  rig.add("b", { kind: undefined });
+  const [sequence = 0] = rig.queue.sequences();
+  expect(rig.queue.record(sequence, 0)).toMatchObject({ state: "ready", options: undefined });
+  rig.give("a", { type: "cancel", call: 99, sequence });
+  expect(rig.queue.record(sequence, 0)).toMatchObject({ state: "cancelled", options: undefined });
 });
 
 test("the charge returns to nothing when the items and their outcomes are gone", () => {

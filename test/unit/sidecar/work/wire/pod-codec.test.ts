@@ -70,7 +70,7 @@ function useQueue(rig: PodsRig): void {
     if (done) say({ case: "complete", value: { lease: done } });
     if (failed) say({ case: "fail", value: { lease: failed, error } });
     if (dead) say({ case: "reject", value: { lease: dead, error } });
-    const page = { items: [{ kind: "mail", maxAttempts: 2 }], next: "1" };
+    const page = { items: [{ options: { kind: "mail", maxAttempts: 2 } }], next: "1" };
     const batch = create(BatchCallSchema, { id: "1.parent.0.mails", page });
     rig.give(
       rig.term.primary.nodeId,

@@ -68,11 +68,23 @@ class OpenProducer(_message.Message):
     def __init__(self, demand: _Optional[str] = ..., contract: _Optional[_Union[Contract, _Mapping]] = ..., producer_id: _Optional[str] = ...) -> None: ...
 
 class Add(_message.Message):
-    __slots__ = ("number", "request", "repeat", "confirmed_through", "idempotency_key", "ordering_key", "priority", "delay_ms", "deadline_ms", "traceparent", "fairness_key", "unique_key", "run_at_epoch_ms", "without_outcome", "kind", "max_attempts", "keep_existing")
+    __slots__ = ("number", "request", "repeat", "confirmed_through", "without_outcome", "options")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     REPEAT_FIELD_NUMBER: _ClassVar[int]
     CONFIRMED_THROUGH_FIELD_NUMBER: _ClassVar[int]
+    WITHOUT_OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    OPTIONS_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    request: bytes
+    repeat: bool
+    confirmed_through: int
+    without_outcome: bool
+    options: AddOptions
+    def __init__(self, number: _Optional[int] = ..., request: _Optional[bytes] = ..., repeat: bool = ..., confirmed_through: _Optional[int] = ..., without_outcome: bool = ..., options: _Optional[_Union[AddOptions, _Mapping]] = ...) -> None: ...
+
+class AddOptions(_message.Message):
+    __slots__ = ("idempotency_key", "ordering_key", "priority", "delay_ms", "deadline_ms", "traceparent", "fairness_key", "unique_key", "run_at_epoch_ms", "kind", "max_attempts", "keep_existing")
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     ORDERING_KEY_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
@@ -82,28 +94,22 @@ class Add(_message.Message):
     FAIRNESS_KEY_FIELD_NUMBER: _ClassVar[int]
     UNIQUE_KEY_FIELD_NUMBER: _ClassVar[int]
     RUN_AT_EPOCH_MS_FIELD_NUMBER: _ClassVar[int]
-    WITHOUT_OUTCOME_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     MAX_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     KEEP_EXISTING_FIELD_NUMBER: _ClassVar[int]
-    number: int
-    request: bytes
-    repeat: bool
-    confirmed_through: int
     idempotency_key: str
     ordering_key: str
     priority: int
-    delay_ms: int
-    deadline_ms: int
+    delay_ms: float
+    deadline_ms: float
     traceparent: str
     fairness_key: str
     unique_key: str
-    run_at_epoch_ms: int
-    without_outcome: bool
+    run_at_epoch_ms: float
     kind: str
     max_attempts: int
     keep_existing: bool
-    def __init__(self, number: _Optional[int] = ..., request: _Optional[bytes] = ..., repeat: bool = ..., confirmed_through: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., ordering_key: _Optional[str] = ..., priority: _Optional[int] = ..., delay_ms: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., fairness_key: _Optional[str] = ..., unique_key: _Optional[str] = ..., run_at_epoch_ms: _Optional[int] = ..., without_outcome: bool = ..., kind: _Optional[str] = ..., max_attempts: _Optional[int] = ..., keep_existing: bool = ...) -> None: ...
+    def __init__(self, idempotency_key: _Optional[str] = ..., ordering_key: _Optional[str] = ..., priority: _Optional[int] = ..., delay_ms: _Optional[float] = ..., deadline_ms: _Optional[float] = ..., traceparent: _Optional[str] = ..., fairness_key: _Optional[str] = ..., unique_key: _Optional[str] = ..., run_at_epoch_ms: _Optional[float] = ..., kind: _Optional[str] = ..., max_attempts: _Optional[int] = ..., keep_existing: bool = ...) -> None: ...
 
 class Watch(_message.Message):
     __slots__ = ("number", "ticket")

@@ -28,7 +28,7 @@ async function rig(queue: object = {}) {
   const [primary, { work }] = [pods.role("primary"), pods.role("forwarder")];
   const signals: (AbortSignal | undefined)[] = [];
   const add: typeof work.add = (...args) => {
-    signals.push(args[3]);
+    signals.push(args[3]?.signal);
     return work.add(...args);
   };
   const timers = new FakeTime();
