@@ -82,6 +82,7 @@ uniqueKeys.scenario(
 
 uniqueKeys.scenario(
   "lists and counts have one job, which any of its ids cancels",
+  { needs: ["reads by ids"] },
   async (queue) => {
     const add = () => queue.add({}, later);
     const [id, second] = [await add(), await add(), await add()];

@@ -38,7 +38,7 @@ interface Client {
 const clients: readonly Client[] = [
   {
     name: "http",
-    lacks: ["sql", "steps", "handler"],
+    lacks: ["sql", "steps", "handler", "reads by ids"],
     start: (sockets) => ({ open: (setup) => openHttpDriver(setup, sockets) }),
   },
   {

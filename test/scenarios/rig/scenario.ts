@@ -8,9 +8,17 @@ import { type Fixture, Queue } from "./queue.ts";
  * - `clock`: time passes only while the scenario waits, so it can assert that a time has not come.
  * - `settling`: the primary has all earlier adds after 200 ms. A real server may be late.
  * - `sql` and `restart`: the methods of `Queue`.
- * - `steps` and `handler`: plain HTTP has neither.
+ * - `steps`, `handler`, and `reads by ids` in a list or a count: plain HTTP has none of them.
  */
-export type Feature = Difference | "clock" | "settling" | "sql" | "restart" | "steps" | "handler";
+export type Feature =
+  | Difference
+  | "clock"
+  | "settling"
+  | "sql"
+  | "restart"
+  | "steps"
+  | "handler"
+  | "reads by ids";
 
 export interface Plan {
   /** The scenario runs on each target that has all of these. */
