@@ -33,7 +33,7 @@ interface Options extends Partial<ProgramPod> {
   readonly strategy?: "Recreate";
 }
 
-function deployment(name: keyof typeof ends, options: Options & ProgramPod): Deployment {
+export function deployment(name: keyof typeof ends, options: Options & ProgramPod): Deployment {
   const { replicas, placement, strategy = "RollingUpdate", ...pod } = options;
   const { metadata, spec } = podTemplate({ ...pod, labels: ends[name] });
   return {

@@ -2,7 +2,8 @@
  * `add BYTES COUNT` adds items of that size in batches, and prints the ticket of each that was
  * acknowledged. It stops early if the queue stays full, and its last line is then the refusal.
  * `count` prints how many items are in each state, as a line of JSON.
- * Both may be followed by the names of Demands. The default is `asks`.
+ * `delay BYTES COUNT` is like `add`, but the items wait for a day.
+ * Each may be followed by the names of Demands. The default is `asks`.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { call } from "./call.ts";
@@ -13,8 +14,11 @@ interface Entry {
 }
 
 const [verb = "", ...names] = process.argv.slice(2);
-const [bytes = "0", count = "0"] = verb === "add" ? names.splice(0, 2) : [];
-const item = { request: { name: "x".repeat(Number(bytes)) } };
+const [bytes = "0", count = "0"] = verb === "count" ? [] : names.splice(0, 2);
+const item = {
+  request: { name: "x".repeat(Number(bytes)) },
+  ...(verb === "delay" && { options: { delay: "24h" } }),
+};
 const batchItems = Math.min(1_000, Math.ceil(1_000_000 / Number(bytes)));
 /** A sidecar may refuse for a moment, until it has collected its garbage. */
 const maxRefusedBatches = 3;
@@ -48,6 +52,6 @@ async function printCounts(demand: string): Promise<void> {
 }
 
 for (const demand of names.length > 0 ? names : ["asks"]) {
-  await (verb === "add" ? add(demand) : printCounts(demand));
+  await (verb === "count" ? printCounts(demand) : add(demand));
 }
 process.stdout.write("", () => process.exit(0));

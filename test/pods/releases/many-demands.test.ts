@@ -2,17 +2,17 @@
 import { beforeAll, expect, test } from "vitest";
 import { Day } from "../ordinary-day/day.ts";
 import {
+  deployment,
   installOnControlNode,
   producers,
   spreadOverNodes,
-  workers,
 } from "../ordinary-day/workloads.ts";
 import { apply } from "../program-pods.ts";
 import { ends } from "../route.ts";
 import { PeakMemory } from "./peak-memory.ts";
 
 const releases = 3;
-/** Items of `asks` are added and done all the time. Those of these Demands only wait. */
+/** Items of `asks` are added and done all the time. Those of these Demands wait for a day. */
 const waiting = Array.from({ length: 29 }, (_, index) => `waits-${index}`);
 /** 30 times as many are 90 % of the 290 MiB that the queues of a sidecar may take. */
 const itemsEach = 1_300;
@@ -46,9 +46,9 @@ async function allRedundant(day: Day): Promise<void> {
 async function expectAllWaiting(day: Day): Promise<void> {
   await day.until(`${itemsEach} items in each of the other queues`, async () => {
     const lines = (await day.backlogProgram("count", ...waiting)).trim().split("\n");
-    const ready = lines.map((it) => (JSON.parse(it) as { ready?: number }).ready);
-    day.timeline.note("TEST", `ready items: ${ready.join(", ")}`);
-    return ready.filter((it) => it === itemsEach).length === waiting.length;
+    const delayed = lines.map((it) => (JSON.parse(it) as { delayed?: number }).delayed);
+    day.timeline.note("TEST", `delayed items: ${delayed.join(", ")}`);
+    return delayed.filter((it) => it === itemsEach).length === waiting.length;
   });
 }
 
@@ -58,11 +58,20 @@ test("three releases with 30 Demands that fill 90 % of a sidecar lose nothing an
   const day = new Day(context, "many-demands");
   using memory = new PeakMemory(day.timeline);
   apply(day.namespace, waiting.flatMap(routeOf));
-  await day.deploy(producers({ replicas: 4, placement: spreadOverNodes }), workers(2));
+  await day.deploy(
+    producers({ replicas: 4, placement: spreadOverNodes, cpuRequest: "100m" }),
+    deployment("does", {
+      replicas: 2,
+      run: ["wide-provider.ts", ...waiting],
+      env: { WORK_MS: "1000" },
+      cpuRequest: "100m",
+    }),
+  );
   await day.goesOn();
   await allRedundant(day);
   expect(await day.fill(itemsEach, itemBytes)).toEqual({ added: itemsEach, refusal: "" });
-  await day.backlogProgram("add", String(itemBytes), String(itemsEach), ...waiting);
+  const added = await day.backlogProgram("delay", String(itemBytes), String(itemsEach), ...waiting);
+  expect(added.match(/^refused: .*/gm)).toBeNull();
   await expectAllWaiting(day);
   await allRedundant(day);
   process.stdout.write(`filled: the peak memory of the sidecars is ${memory.take()}\n`);
