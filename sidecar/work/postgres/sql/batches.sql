@@ -30,7 +30,9 @@ begin
   for level in 1 .. 4 loop
     select demand, ordering_key, batch into item from spillway.items where id = ancestor;
     exit when not found or item.demand <> d;
-    if adds @> jsonb_build_array(jsonb_build_object('orderingKey', item.ordering_key)) then
+    if adds @> jsonb_build_array(
+      jsonb_build_object('options', jsonb_build_object('orderingKey', item.ordering_key)))
+    then
       return item.ordering_key;
     end if;
     ancestor := (select parent from spillway.batches where demand = d and id = item.batch);
