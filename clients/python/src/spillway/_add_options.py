@@ -102,7 +102,6 @@ def encode_add(
             ordering_key=options.get("ordering_key"),
             fairness_key=options.get("fairness_key"),
             unique_key=options.get("unique_key"),
-            keep_existing=options.get("if_exists") == "keep" or None,
             kind=options.get("kind"),
             max_attempts=options.get("max_attempts"),
             priority=options.get("priority"),
@@ -113,6 +112,8 @@ def encode_add(
         )
     except (TypeError, ValueError) as cause:
         raise SpillwayError("INVALID_ARGUMENT", f"An option is not valid: {cause}.") from cause
+    if options.get("if_exists") == "keep":
+        message.keep_existing = True
     add = pb.Add(
         request=payload,
         without_outcome=not options.get("watch"),
