@@ -260,6 +260,15 @@ rule(
   },
 );
 
+rule("a survey wakes an urgent row before a crowd that was due earlier", async (table, queue) => {
+  const crowd = "select count(spillway.add($1, '{}', priority => 0)) from generate_series(1, 2000)";
+  await queue.sql(crowd, table.name);
+  await table.update("items", since("delayed", "2 s"));
+  await table.add("priority => 9", since("delayed", "1 s"));
+  const found = await table.call("survey", JSON.stringify([{ priority: 9 }]), 9);
+  expect(found).toMatchObject({ lanes: [{ priority: 9 }], hasMoreDue: true });
+});
+
 rule("the counts of a report have each state, kind and failure", async (table) => {
   const rows = { ready: 2, blocked: 1, delayed: 3, done: 4, dead: 2, cancelled: 1, expired: 3 };
   for (const [state, count] of Object.entries(rows)) {

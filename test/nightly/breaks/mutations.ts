@@ -22,8 +22,8 @@ export const mutations: readonly Mutation[] = [
     checker: pgliteTest,
     tests: "retention",
     file: `${sql}/upkeep.sql`,
-    from: "demand = d and state <> 'ready' and state = ended.state",
-    to: "state <> 'ready' and state = ended.state",
+    from: "demand = d and state = ended.state",
+    to: "state = ended.state",
   },
   {
     name: "dead-rows-have-the-retention-of-outcomes",

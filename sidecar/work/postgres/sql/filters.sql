@@ -12,13 +12,17 @@ declare
   ids bigint[] := array(
     (select id from spillway.items where demand = d and state = 'ready' and 'ready' = any (states))
     union all
-    (select id from spillway.items where demand = d and state <> 'ready' and state = any (states))
+    (select id from spillway.items
+      where demand = d and state = 'delayed' and 'delayed' = any (states))
+    union all
+    (select id from unnest(states) s, lateral (select id from spillway.items
+      where demand = d and state = s and state not in ('ready', 'delayed') offset 0) i)
     limit 10000);
 begin
   if cardinality(ids) = 10000 and of_kind <> '' then
-    ids := array(select id from spillway.items
-      where demand = d and kind = of_kind and state = any (states)
-        and state between 'ready' and 'expired' limit 10000);
+    ids := array(select id from unnest(states) s, lateral (select id from spillway.items
+      where demand = d and kind = of_kind and state = s
+        and state between 'ready' and 'expired' offset 0) i limit 10000);
   end if;
   return case when cardinality(ids) < 10000 then ids end;
 end $$;
@@ -34,8 +38,8 @@ begin
     ids := array(select id from spillway.items
       where demand = d and idempotency_key = filter ->> 'idempotencyKey' limit 10000);
   elsif filter ->> 'uniqueKey' is not null then
-    ids := array(select id from spillway.items
-      where demand = d and unique_key = filter ->> 'uniqueKey' and state = any (states) limit 10000);
+    ids := array(select id from unnest(states) s, lateral (select id from spillway.items
+      where demand = d and unique_key = filter ->> 'uniqueKey' and state = s offset 0) i limit 10000);
   elsif filter ->> 'orderingKey' is not null then
     ids := array(
       (select id from spillway.items where demand = d and ordering_key = filter ->> 'orderingKey'

@@ -1,4 +1,14 @@
 
+-- The statistics of a queue are always stale. If they say that a table is empty, all plans seem to
+-- cost the same. So the settings below and these rules leave each statement only one plan, and
+-- test/integration/postgres/plans.test.ts measures them all.
+--
+-- * A statement implies the condition of only one partial index, or asks for an order that only one
+--   has. `state::text` tests a state without implying anything.
+-- * A join is written `id = any (array[other])`. With `id = other`, the planner may walk the whole
+--   primary key, and compare each row with each id.
+-- * Several states are looked up one by one, in a lateral subquery that `offset 0` keeps apart. With
+--   `state = any (...)`, the planner may read the rows of all states.
 do $$
 declare
   name text;
@@ -10,14 +20,8 @@ begin
     'key_rows']
   loop
     execute format('alter function spillway.%I security definer
-      set search_path = pg_catalog, pg_temp set jit = off', name);
-  end loop;
-  -- The statistics of a queue are always stale, so the planner is left only the intended plans.
-  foreach name in array array['add', 'add_all', 'start_rows', 'load', 'fetch', 'write', 'survey',
-    'sweep', 'count_labels', 'find', 'call_batch', 'cancel_batch', 'row_before', 'key_rows',
-    'register']
-  loop
-    execute format('alter function spillway.%I set enable_seqscan = off
+      set search_path = pg_catalog, pg_temp set jit = off
+      set enable_seqscan = off set enable_incremental_sort = off
       set enable_bitmapscan = off set enable_sort = off set enable_hashjoin = off
       set enable_mergejoin = off set plan_cache_mode = force_generic_plan', name);
   end loop;

@@ -56,7 +56,8 @@ create table spillway.batches (
   primary key (demand, id)
 ) with (fillfactor = 50);
 
-create index by_move on spillway.batches (demand, is_saved, moved_at);
+-- The condition is always true. It keeps a lookup by id from using this index.
+create index by_move on spillway.batches (demand, is_saved, moved_at) where moved_at is not null;
 
 -- There is no foreign key, because each add would lock its Demand's row.
 create table spillway.items (
@@ -104,7 +105,9 @@ alter sequence spillway.ids owned by spillway.items.id;
 
 create index by_lane on spillway.items (demand, priority, fairness_key, ready_at, id)
   where state = 'ready';
-create index by_state on spillway.items (demand, state, state_at) where state <> 'ready';
+create index by_due on spillway.items (demand, priority, state_at) where state = 'delayed';
+create index by_state on spillway.items (demand, state, state_at)
+  where state not in ('ready', 'delayed');
 create index by_order on spillway.items (demand, ordering_key, position)
   where ordering_key is not null and state < 'done';
 create index by_ended_order on spillway.items (demand, ordering_key, position)

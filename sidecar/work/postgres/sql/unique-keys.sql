@@ -21,9 +21,11 @@ begin
     ) named group by 1, 2 order by min(rank)
   loop
     last_item := null;
-    for r in select * from spillway.loaded
-      where demand = d and unique_key = key.unique_key and coalesce(kind, '') = key.kind
-        and state in ('ready', 'delayed', 'blocked', 'leased', 'dead') and position > 0
+    for r in select item.*
+      from unnest('{ready, delayed, blocked, leased, dead}'::spillway.state[]) s, lateral (
+        select * from spillway.loaded
+        where demand = d and unique_key = key.unique_key and coalesce(kind, '') = key.kind
+          and state = s and position > 0 offset 0) item
       order by state <> 'dead', position
     loop
       return next r;

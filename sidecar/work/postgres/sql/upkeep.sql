@@ -17,7 +17,8 @@ begin
     ('merged', outcomes_ms), ('dropped', 0)) s (state, age_ms)
   loop
     old := array(select id from spillway.items
-      where demand = d and state <> 'ready' and state = ended.state and state_at <= ended.before
+      where demand = d and state = ended.state and state not in ('ready', 'delayed')
+        and state_at <= ended.before
       order by state_at limit 5000 for update skip locked);
     most := greatest(most, cardinality(old));
     continue when cardinality(old) = 0;
@@ -43,8 +44,9 @@ begin
   for idle in select is_saved, t - spillway.ms(age_ms) as before
     from (values (true, saved_ms), (false, unsaved_ms)) s (is_saved, age_ms)
   loop
-    delete from spillway.batches where demand = d and id = any (array(
-      select id from spillway.batches
+    -- The rows are locked, so they stay at their addresses.
+    delete from spillway.batches where ctid = any (array(
+      select ctid from spillway.batches
       where demand = d and is_saved = idle.is_saved and moved_at <= idle.before
         and not spillway.has_open_rows(d, id)
       order by moved_at limit 5000 for update skip locked));
@@ -81,8 +83,13 @@ begin atomic
     'failures', (select coalesce(jsonb_agg(g), '[]') from (
       select state, code, pattern, count(*),
         spillway.in_ms(clock_timestamp() - max(least(recorded_at, state_at))) as "ageMs"
-      from spillway.items where demand = d and state in ('delayed', 'dead') and code is not null
-        and (state = 'dead' or is_retry)
+      from (
+        select state, code, pattern, recorded_at, state_at from spillway.items
+        where demand = d and state = 'delayed' and is_retry
+        union all
+        select state, code, pattern, recorded_at, state_at from spillway.items
+        where demand = d and state = 'dead') failed
+      where code is not null
       group by state, code, pattern order by count(*) desc limit 2000) g));
 end;
 
@@ -109,8 +116,9 @@ end $$;
 
 -- The row that another one waits for because of its ordering key, or null.
 create function spillway.row_before(wanted bigint) returns bigint language sql
-return (select nullif(spillway.first_of_key(demand, ordering_key), id) from spillway.items
-  where id = wanted and ordering_key is not null and state < 'leased');
+return (select case when ordering_key is not null and state < 'leased'
+    then nullif(spillway.first_of_key(demand, ordering_key), id) end
+  from spillway.items where id = wanted);
 
 -- How long the oldest transaction with a snapshot has been open. Vacuum waits for it. The owner of
 -- the schema sees those of other roles only with pg_read_all_stats.

@@ -50,8 +50,8 @@ create function spillway.start_rows(d int, outcomes int, max_bytes int)
 returns setof spillway.loaded language plpgsql as $$
 begin
   return query select * from spillway.loaded where demand = d and state = 'leased';
-  return query select l.* from spillway.records r join spillway.loaded l on l.id = r.item
-    where r.demand = d and l.state < 'leased';
+  return query select l.* from spillway.records r
+    join spillway.loaded l on l.id = any (array[r.item]) where r.demand = d and l.state < 'leased';
   return query select l.* from (
     select id, state_at, sum(size) over (order by state_at desc, id) as total from (
       (select id, state_at, size from spillway.loaded where demand = d and state = 'done'
@@ -60,7 +60,8 @@ begin
       (select id, state_at, size from spillway.loaded where demand = d and state = 'dead'
         order by state_at desc limit outcomes)
       order by state_at desc limit outcomes) last) sized
-    join spillway.loaded l using (id) where total <= max_bytes order by sized.state_at;
+    join spillway.loaded l on l.id = any (array[sized.id])
+    where total <= max_bytes order by sized.state_at;
 end $$;
 
 create function spillway.load(d int, held bigint, priorities smallint[], keys text[],
@@ -122,7 +123,7 @@ begin
     where demand = d and ordering_key = k.key and state < 'done' and position > k.last
     order by position limit 2000 / cardinality(keys)) next);
   update spillway.items i set state = 'blocked', state_at = clock_timestamp()
-    from unnest(behind) b (id) where i.id = b.id and i.state::text = 'ready';
+    where i.id = any (behind) and i.state::text = 'ready';
 end $$;
 
 create function spillway.fetch(d int, ids bigint[], watched bigint[], adds bigint[], max_bytes int)
@@ -203,7 +204,7 @@ begin
         failed_ms, retries)
       c (id, state, sequence, start, length, due_ms, deadline_ms, move, code, pattern,
         failed_ms, is_retry)
-    where i.id = c.id and i.state::text <> 'dropped'
+    where i.id = any (array[c.id]) and i.state::text <> 'dropped'
     returning i.ordering_key, i.state >= 'done' or c.move = 'redriven' as has_left,
       i.batch, i.state, c.move,
       -- A subquery sees the row as it was before this statement.
@@ -224,8 +225,8 @@ begin
   if keys is null then return result; end if;
   with freed as (
     update spillway.items i set state = 'ready'
-    from unnest(array(select spillway.first_of_key(d, key) from unnest(keys) key)) first (id)
-    where i.id = first.id and i.state::text = 'blocked'
+    where i.id = any (array(select spillway.first_of_key(d, key) from unnest(keys) key group by key))
+      and i.state::text = 'blocked'
     returning i.priority, i.fairness_key, i.ready_at
   )
   select result || jsonb_build_object('freed', jsonb_agg(jsonb_build_object(
@@ -240,6 +241,7 @@ declare
   batches text[];
   olds spillway.state[];
   news spillway.state[];
+  changed bigint;
 begin
   insert into spillway.items
     (id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, run_at, deadline_at,
@@ -252,14 +254,16 @@ begin
   perform spillway.write_merges(rare -> 'merges');
   -- A discarded item counts as dead, also if it is discarded before its death was written.
   with discarded as (
-    delete from spillway.items i using jsonb_array_elements_text(rare -> 'deleted') gone (id)
-    where i.id = gone.id::bigint returning i.batch, i.state
+    delete from spillway.items i
+    where i.id = any (array(select jsonb_array_elements_text(rare -> 'deleted')::bigint))
+    returning i.batch, i.state
   )
   select array_agg(batch), array_agg(state), array_agg('dead'::spillway.state)
     into batches, olds, news from discarded where batch is not null and state < 'done';
   if batches is not null then perform spillway.count_ends(d, batches, olds, news); end if;
-  delete from spillway.records r using jsonb_to_recordset(rare -> 'states') as s (sequence bigint)
-    where r.demand = d and r.sequence = s.sequence;
+  for changed in select * from jsonb_to_recordset(rare -> 'states') as s (sequence bigint) loop
+    delete from spillway.records where demand = d and sequence = changed;
+  end loop;
   insert into spillway.records
   select d, s.sequence, t, s.item, decode(s.record, 'base64')
   from jsonb_to_recordset(rare -> 'states') as s (sequence bigint, item bigint, record text)
@@ -280,10 +284,12 @@ declare
   lanes jsonb[] := '{}';
   adds bigint[] := spillway.unmerged_rows(d, null, (select last_value from spillway.ids));
 begin
-  update spillway.items i set state = 'ready' from unnest(array(
-    select id from spillway.items where demand = d and state = 'delayed' and state_at <= t
-    order by state_at limit 2000 for update skip locked)) due (id)
-  where i.id = due.id;
+  update spillway.items set state = 'ready' where id = any (array(
+    select due.id from generate_series(9, 0, -1) p, lateral (
+      select id from spillway.items
+      where demand = d and state = 'delayed' and priority = p and state_at <= t
+      order by state_at for update skip locked) due
+    limit 2000));
   get diagnostics woken = row_count;
   for level in select * from jsonb_to_recordset(cursors) as c (priority smallint, key text) loop
     after := level.key;

@@ -1,0 +1,160 @@
+/**
+ * The same calls run on the same rows of one Demand, in tables with different histories.
+ * sidecar/work/postgres/sql/settings.sql has the rules by which a statement passes.
+ */
+import pg from "pg";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
+import { skipUnless } from "../../support/skip-unless.ts";
+import { type Reads, readsOf, unmeasuredLines } from "../../support/statement-reads.ts";
+
+const demands = `insert into spillway.demands select n, 'd' || n, 'shop', 1 from generate_series(1, 60) n;
+  insert into spillway.terms
+    select id, 1, 'a', 1, now(), pg_postmaster_start_time() from spillway.demands;
+  select setval('spillway.ids', 1000000)`;
+
+/** The rows of a state have the ids from `1000 * index`, and odd ones have an ordering key. */
+const states = "ready delayed blocked leased done dead cancelled expired merged dropped unmerged";
+
+/** Fills all tables for a Demand. The first ten rows of each state are old. */
+function fill(demand: number, perState: number): string {
+  return `insert into spillway.items (id, position, demand, state, priority, secret, fairness_key,
+      ready_at, recorded_at, added_at, state_at, deadline_at, merged_into, kind, batch, ordering_key,
+      unique_key, idempotency_key, receipt, code, is_retry, request)
+    select id, id, ${demand}, state::spillway.state, 4, '', 'f' || n % 5, at, at, at, at, at, 1,
+      'k' || n % 50, 'b' || n % 50, case when n % 2 = 1 then 'o' || n % 50 end,
+      case when n % 2 = 0 then 'u' || case when state = 'done' then 2 else n end end,
+      'i' || id, 'r' || id, 'NO', true, '{}'
+    from string_to_table('${states}', ' ') with ordinality s (state, rank),
+      generate_series(1, ${perState}) n, lateral (select
+        ${demand - 1} * 100000 + (rank - 1) * 1000 + n as id,
+        now() + case when n <= 10 then interval '-1 day' else '1 day' end + n * interval '1 s' as at) it
+    order by id;
+    insert into spillway.batches (demand, id, moved_at)
+      select ${demand}, 'b' || n, now() + case when n % 40 = 1 then interval '-1 day' else '1 day' end
+      from generate_series(1, ${perState}) n;
+    insert into spillway.records
+      select ${demand}, n, now(), case when n < 5 then n end, '' from generate_series(1, ${perState}) n`;
+}
+
+/** A search changes its method when this many rows have a state. */
+const backlog = `insert into spillway.items
+    (id, demand, state, priority, secret, fairness_key, ready_at, recorded_at)
+  select 20000 + n, 1, 'ready', 0, '', '', now(), now() from generate_series(1, 10000) n`;
+
+const empty =
+  "delete from spillway.items; delete from spillway.batches; delete from spillway.records";
+const tables =
+  "spillway.items, spillway.batches, spillway.records, spillway.terms, spillway.demands";
+const [analyze, vacuum] = [`analyze ${tables}`, `vacuum analyze ${tables}`];
+const own = `${fill(1, 300)}; ${backlog}`;
+const neighbours = [2, 3, 4].map((it) => fill(it, 600));
+
+const rare = JSON.stringify({
+  added: [{ id: 999, secret: "", priority: 4, request: "" }],
+  deleted: [8, 5008],
+  merges: [{ itemId: 6, addIds: [10_006], requestId: 10_006 }],
+  states: [1, 2].map((sequence) => ({ sequence, record: "" })),
+});
+
+const find = (filter: object, wanted = "ready, delayed, dead", named = "null") =>
+  `find(1, '${JSON.stringify(filter)}', '{${wanted}}', ${named}, 0, 9999, 20)`;
+
+const calls = [
+  "register('new', 'shop', 1)",
+  "claim(1, 'a', 1, 1, 0)",
+  "claim(1, 'b', 1, 0, 60000)",
+  "add('d1', '{}')",
+  `add_all(1, '[{"receipt": "r1"}, {"options": {"idempotencyKey": "i2", "kind": "k2"}}]',
+    '', false)`,
+  "start(1, 1, 1)",
+  "start_rows(1, 10, 1000)",
+  `survey(1, '[{"priority": 4, "key": "f2"}]', 500)`,
+  "load(1, 1, '{4, 4}', '{f1, f2}', '{0, 0}', '{20, 20}', '{6}', 1000)",
+  "fetch(1, '{1, 8001}', '{4001}', '{10002}', 1000)",
+  "key_rows(1, '{2, 4}', 10, 1000)",
+  `write(1, 1, '{}', ${"null, ".repeat(12)} null)`,
+  `write(1, 1, '{1, 3, 4, 5}', '{done, dead, done, leased}', ${"null, ".repeat(11)} '${rare}')`,
+  "row_before(2001)",
+  "call_batch(1, 'new', true, 7, 0, null, '[{}]', '')",
+  "cancel_batch(1, 'b299')",
+  "count_waiting(1, '{f1}')",
+  "count_ended(1)",
+  "count_labels(1, '{k1}', 10, 0, 10)",
+  find({}),
+  find({}, "dead"),
+  find({}, "delayed"),
+  find({ isDescending: true }, "ready, dropped"),
+  find({ kind: "k7" }),
+  find({ batch: "b7" }),
+  find({ idempotencyKey: "i7" }),
+  find({ uniqueKey: "u2" }),
+  find({ orderingKey: "o7" }),
+  find({ tickets: [] }, "dead", "'{5001, 5002}'"),
+  "sweep(1, 3600000, 3600000, 0, 3600000, 3600000)",
+  "resign(1, 1)",
+];
+
+/** A session keeps the plans that it has made at its first calls. */
+const planEarly = ["begin", fill(1, 8), ...calls.map((it) => `select spillway.${it}`), "rollback"];
+
+const histories: Record<string, readonly string[]> = {
+  "is new": [own],
+  "was new when the plans were made": [...planEarly, own],
+  "was analyzed before its first row": [vacuum, ...planEarly, own],
+  "was emptied": [fill(1, 300), empty, vacuum, own],
+  "was emptied after an analysis": [fill(1, 300), analyze, empty, vacuum, ...planEarly, own],
+  "was tiny": [fill(2, 1), vacuum, own],
+  "is bloated": [...neighbours, empty, fill(5, 1), analyze, own],
+  "has the live rows of other Demands": [...neighbours, own, analyze],
+  "has got other Demands since its analysis": [own, analyze, ...neighbours],
+};
+
+/** A deeper index or one more page is no other plan. */
+const slack = 10;
+
+let server: PostgresServer;
+let expected: Map<string, Reads>;
+
+async function measure(history: readonly string[], measured = calls): Promise<Map<string, Reads>> {
+  const client = new pg.Client(server.uriOf(await server.createDatabase()));
+  await client.connect();
+  try {
+    for (const it of [demands, ...history]) await client.query(it);
+    return await readsOf(client, measured);
+  } finally {
+    await client.end();
+  }
+}
+
+skipUnless(hasPostgres(), needsPostgres)("the statements of the schema", () => {
+  beforeAll(async () => {
+    server = await PostgresServer.start({ fsync: "off", autovacuum: "off" });
+    expected = await measure([own, analyze]);
+  });
+
+  afterAll(() => server.remove());
+
+  test("each one that uses a table is measured", async () => {
+    const pool = server.poolOf(await server.createDatabase());
+    expect(await unmeasuredLines(pool, [...expected.values()])).toEqual([]);
+    const fewer = [...expected.values()].filter(({ text }) => !text.includes("with postponed"));
+    expect(await unmeasuredLines(pool, fewer)).toContainEqual(expect.stringMatching(/^sweep/));
+  });
+
+  test.each(Object.entries(histories))(
+    "none reads three times as much if the table %s",
+    async (_, history) => {
+      const seen = await measure(history);
+      expect(new Set(seen.keys())).toEqual(new Set(expected.keys()));
+      const excesses = [...seen].flatMap(([key, reads]) =>
+        (["rows", "buffers"] as const).flatMap((unit) => {
+          const usual = expected.get(key)?.[unit] ?? 0;
+          const isClose = Math.max(usual, reads[unit]) <= 3 * Math.min(usual, reads[unit]) + slack;
+          return isClose ? [] : `${key}: ${reads[unit]} ${unit} of ${reads.scans}, not ${usual}`;
+        }),
+      );
+      expect(excesses).toEqual([]);
+    },
+  );
+});
