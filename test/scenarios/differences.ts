@@ -14,7 +14,26 @@ export const differences = {
       subject: "ordering keys",
       text:
         "A job goes first if its transaction committed before the other one began. Transactions " +
-        "that overlap have no order, unless both lock the same row before they add.",
+        "that overlap have no order, unless both lock the same row before they add. A job " +
+        "that has begun is never overtaken.",
+    },
+    {
+      subject: "fairness keys",
+      text:
+        "More than 500 keys of one priority take turns in the order of their names. If over 500 " +
+        "new keys come within one round, the later ones wait for the next round.",
+    },
+    {
+      subject: "jobs that are due at once",
+      text:
+        "They become ready 2,000 at a time, by priority and then by time. So a crowd of them " +
+        "delays later due jobs of its own and of lower priorities, whatever their fairness key.",
+    },
+    {
+      subject: "a kind without a worker",
+      text:
+        "Once workers have given back 100 jobs of a kind and run none, each job that they give " +
+        "back stays delayed. One a second is offered again, and when it has run, the rest follow.",
     },
     {
       subject: "idempotency keys",

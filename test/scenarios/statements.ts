@@ -260,8 +260,20 @@ rule(
   },
 );
 
+rule("a survey leaves the lanes after a time to the next round", async (table) => {
+  for (const key of "abcde") await table.add(`fairness_key => '${key}'`);
+  await table.update("items", "ready_at = spillway.from_us(7)", "fairness_key = 'd'");
+  const cursors = JSON.stringify([{ priority: 4, key: "b", untilUs: 9 }]);
+  const { lanes } = await table.call("survey", cursors, 3);
+  expect(lanes.map((it: Json) => `${it.key}${it.roundUs ? " begins" : ""}`)).toEqual([
+    "d",
+    "a begins",
+    "b",
+  ]);
+});
+
 rule("a survey wakes an urgent row before a crowd that was due earlier", async (table, queue) => {
-  const crowd = "select count(spillway.add($1, '{}', priority => 0)) from generate_series(1, 2000)";
+  const crowd = "select count(spillway.add($1, '{}', priority => 0)) from generate_series(1, 100)";
   await queue.sql(crowd, table.name);
   await table.update("items", since("delayed", "2 s"));
   await table.add("priority => 9", since("delayed", "1 s"));

@@ -112,6 +112,43 @@ window.scenario(
   },
 );
 
+for (const isLoaded of [false, true]) {
+  const when = isLoaded ? "before its grant" : "during its sleep";
+  window.scenario(`a sleeper holds its key against a row that commits ${when}`, async (queue) => {
+    const options = { orderingKey: "account" };
+    const commitLate = async () => {
+      await queue.add({ name: "late" }, { ...options, delayMs: hourMs });
+      await queue.sql(`update spillway.items set state = 'ready', ready_at = now(), position = 1
+        where id = currval('spillway.ids')`);
+      await queue.wait(500);
+    };
+    await queue.pause();
+    await queue.add({ name: "sleeper", steps: [{ sleep: "nap", durationMs: 20_000 }] }, options);
+    await queue.wait(500);
+    if (isLoaded) await commitLate();
+    await queue.resume();
+    await queue.wait(500);
+    if (!isLoaded) await commitLate();
+    expect(await queue.firstStarted(3)).toEqual(["sleeper", "sleeper", "late"]);
+  });
+}
+
+for (const kind of ["'new'", "null"]) {
+  const title = `rows of the kind ${kind} are left alone until a worker has it`;
+  window.scenario(title, { concurrency: 50 }, async (queue) => {
+    await queue.deploy("old");
+    const ids = await addRows(queue, 150, {}, `kind => ${kind}`);
+    await queue.wait(7_000);
+    const rewritten = await queue.sql(`select from spillway.items
+      where id > currval('spillway.ids') - 150 and recorded_at > now() - interval '5 s'`);
+    expect(rewritten.length).toBeLessThanOrEqual(6);
+    await queue.addEnded({}, { kind: "old", delayMs: 100 });
+    await queue.deploy();
+    await queue.wait(5_000);
+    expect(await queue.counts({ ids })).toEqual({ done: 150 });
+  });
+}
+
 window.scenario("a bulk call covers more rows than one slice has", async (queue) => {
   await addRows(queue, 1_010, {}, "run_at => now() + interval '1 hour'");
   expect(await queue.cancelMany({ all: true }, { limit: 1_005 })).toEqual({ changed: 1_005 });

@@ -51,7 +51,8 @@ export async function readsOf(client: pg.Client, calls: readonly string[]) {
 /** The lines of the schema's functions that use a table, and are in no measured statement. */
 export async function unmeasuredLines(client: pg.Pool, measured: readonly Reads[]) {
   const tables = await client.query(
-    "select relname from pg_class where relnamespace = 'spillway'::regnamespace and relkind in ('r', 'v')",
+    `select relname from pg_class
+    where relnamespace = 'spillway'::regnamespace and relkind in ('r', 'v')`,
   );
   const names = tables.rows.map(({ relname }) => relname).join("|");
   const use = new RegExp(`(from|join|update|into|using|,)[ (]+spillway\\.(${names})\\b`, "i");

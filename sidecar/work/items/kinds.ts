@@ -12,6 +12,9 @@ export const unknownKindBackoff = { initialMs: 1_000, maxMs: 60_000 } as const;
 /** A kind is reported once its items have come back for `afterMs`, without a gap of `gapMs`. */
 const unknownLimits = { afterMs: 60_000, gapMs: 90_000 } as const;
 
+/** In a rollout, old workers give some items back while new ones run others. */
+const unservedAfterReturns = 100;
+
 export function noItems(): Record<ItemState, number> {
   return { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
 }
@@ -27,26 +30,49 @@ interface Row {
   failedAttempts: number;
 }
 
+interface Returns {
+  readonly sinceMs: number;
+  readonly lastMs: number;
+  /** The items that have come back since a worker last ran one. */
+  count: number;
+}
+
 export class Kinds {
   readonly #rows = new Map<string, Row>();
   /** When items of a kind first and last came back. Those without one have the empty name. */
-  readonly #unknown = new RecentMap<string, { sinceMs: number; lastMs: number }>(
-    kindLimits.counted,
-  );
+  readonly #unknown = new RecentMap<string, Returns>(kindLimits.counted);
 
   /** Counts an item that has entered its state (1), or is about to leave it (-1). */
   countState({ kind, state }: KnownItem, change: 1 | -1): void {
     if (kind !== undefined) this.#rowOf(kind).counts[state] += change;
   }
 
-  countEvent({ kind }: KnownItem, event: "doneItems" | "failedAttempts"): void {
-    if (kind !== undefined) this.#rowOf(kind)[event] += 1;
+  countEvent(item: KnownItem, event: "doneItems" | "failedAttempts"): void {
+    if (item.kind !== undefined) this.#rowOf(item.kind)[event] += 1;
+    this.markServed(item);
+  }
+
+  /** A worker has run the item. */
+  markServed({ kind = "" }: KnownItem): void {
+    const returns = this.#unknown.get(kind);
+    if (returns !== undefined) returns.count = 0;
   }
 
   /** A worker has given the item back, because it lacks its kind. */
   countUnknown({ kind = "" }: KnownItem, nowMs: number): void {
-    const sinceMs = this.isUnknown(kind, nowMs) ? this.#unknown.get(kind)?.sinceMs : undefined;
-    this.#unknown.set(kind, { sinceMs: sinceMs ?? nowMs, lastMs: nowMs });
+    const earlier = this.isUnknown(kind, nowMs) ? this.#unknown.get(kind) : undefined;
+    const { sinceMs = nowMs, count = 0 } = earlier ?? {};
+    this.#unknown.set(kind, { sinceMs, lastMs: nowMs, count: count + 1 });
+  }
+
+  /** Whether workers have lately given many items of this kind back, and run none. */
+  isUnserved(kind: string, nowMs: number): boolean {
+    const count = this.#unknown.get(kind)?.count ?? 0;
+    return count >= unservedAfterReturns && this.isUnknown(kind, nowMs);
+  }
+
+  unserved(nowMs: number): string[] {
+    return [...this.#unknown.entries()].flatMap(([it]) => (this.isUnserved(it, nowMs) ? [it] : []));
   }
 
   /** Whether a worker has lately lacked this kind. */

@@ -7,6 +7,7 @@ import type { Timers } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { type ItemState, itemStates } from "../core/item.ts";
 import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
+import { StatementSize } from "../window/index.ts";
 import type { DemandTable } from "./demand-table.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
@@ -50,6 +51,7 @@ export class Adds {
   /** Stands in for the producer's id in adds that have none. */
   readonly #id = randomBytes(9).toString("base64url");
   /** The oldest first. */
+  readonly #size = new StatementSize();
   readonly #pending = new Set<PendingAdd>();
   #pendingBytes = 0;
   #lastNumber = 0;
@@ -100,7 +102,9 @@ export class Adds {
     await new Promise(setImmediate);
     let isCareful = false;
     while (this.#pending.size > 0) {
+      const startMs = clock.nowMs();
       const error = await this.#insert(this.#nextBatch(), isCareful);
+      this.#size.ended(clock.nowMs() - startMs, error !== undefined);
       isCareful = error?.code === "BUSY";
       if (error === undefined) continue;
       this.#lastProblem = error.message;
@@ -122,7 +126,9 @@ export class Adds {
     let bytes = 0;
     for (const it of this.#pending) {
       bytes += it.request.length;
-      const isFull = batch.length === batchLimits.adds || bytes > batchLimits.bytes;
+      const isFull =
+        batch.length === this.#size.of(batchLimits.adds) ||
+        bytes > this.#size.of(batchLimits.bytes);
       if (isFull && batch.length > 0) break;
       batch.push(it);
     }

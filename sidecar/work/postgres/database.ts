@@ -62,8 +62,9 @@ export class Database {
     );
     this.surveys = new Batches(
       this.#polls,
-      `select spillway.survey(id, cursors, most) as result
-        from pg_catalog.jsonb_to_recordset($1) as s (id int, cursors pg_catalog.jsonb, most int)`,
+      `select spillway.survey(id, cursors, "maxLanes", "unservedKinds", probes) as result
+        from pg_catalog.jsonb_to_recordset($1) as s (id int, cursors pg_catalog.jsonb,
+          "maxLanes" int, "unservedKinds" pg_catalog.text[], probes int)`,
     );
   }
 

@@ -6,7 +6,6 @@ import type { Member } from "../../terms/queue-term.ts";
 import {
   type EndedStatement,
   type Lane,
-  pageLanes,
   recentOutcomes,
   type ResultOf,
   type Row,
@@ -150,8 +149,8 @@ export class DemandTable {
       ]);
       return { freed: written?.freed ?? [], spareRows: this.#namesOf(written?.spareRows) };
     },
-    survey: async ({ cursors }, { id }) => {
-      const found = await this.database.surveys.call({ id, cursors, most: pageLanes });
+    survey: async (survey, { id }) => {
+      const found = await this.database.surveys.call({ id, ...survey });
       return found ?? { lanes: [], overdueIds: [], addIds: [], hasMoreDue: false };
     },
   };

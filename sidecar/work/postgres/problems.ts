@@ -6,6 +6,9 @@ export class DatabaseError extends CodedError<"AWAY" | "SET_UP" | "FULL" | "FENC
 
 export const applySchema = "Run `spillway postgres schema | psql` on it";
 
+const isSlow =
+  "is slow or hangs: a statement has timed out. Check its load and its oldest transaction";
+
 const certificateCodes = /CERT|SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/;
 
 /** Source: appendix A of PostgreSQL's manual. */
@@ -33,6 +36,7 @@ const bySqlState: readonly (readonly [RegExp, DatabaseError["code"], string])[] 
       "`spillway postgres schema --from 1 --sidecar-role USER | psql` as its owner",
   ],
   [/^25006$/, "AWAY", "is read-only. Use the address of the primary server"],
+  [/^57014$/, "AWAY", isSlow],
   [/^53100$/, "FULL", "has a full disk. Free some space, or make the disk larger"],
   [/^53300$/, "AWAY", "has no free connection. Raise max_connections, or use PgBouncer"],
   [/^(57P0\d|08...)$/, "AWAY", "is starting, stopping or has dropped the connection. Check it"],
@@ -69,6 +73,7 @@ export function databaseErrorOf(error: unknown, place: string): DatabaseError {
   if (/^[0-9A-Z]{5}$/.test(code) && !code.startsWith("E")) {
     return about("AWAY", `has refused a statement with SQLSTATE ${code}. Its log says why`);
   }
+  if (message.includes("read timeout")) return about("AWAY", isSlow);
   const cause = code || (/timeout/i.test(message) ? "timeout" : "the connection has ended");
   return about("AWAY", `cannot be reached (${cause}). Check that it runs, and its address`);
 }

@@ -173,9 +173,10 @@ export function writeArguments(write: Statement<"write">): unknown[] {
   ];
 }
 
-function moveOf({ record, isRedriven, goesBack }: RowChange): string | undefined {
+function moveOf({ record, isRedriven, goesBack, isUnserved }: RowChange): string | undefined {
   if (record?.isSuperseded === true) return "superseded";
   if (isRedriven) return "redriven";
+  if (isUnserved) return "unserved";
   return goesBack ? "back" : undefined;
 }
 

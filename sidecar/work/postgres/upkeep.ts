@@ -11,7 +11,7 @@ import type { DemandOptions } from "../items/demand-options.ts";
 import type { FailureGroup } from "../items/failure-counts.ts";
 import { kindLimits } from "../items/kinds.ts";
 import type { ItemFilter } from "../items/item-filter.ts";
-import { rowIdOf } from "../window/index.ts";
+import { rowIdOf, StatementSize } from "../window/index.ts";
 import { callOf, type DemandTable } from "./demand-table.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
@@ -115,6 +115,7 @@ export class Upkeep {
   readonly #table: DemandTable;
   readonly #components: UpkeepComponents;
   readonly #cancelTimers = new Map<() => Promise<number>, () => void>();
+  readonly #sweepSize = new StatementSize();
   /** Counts the signs that rows have changed. */
   #changes = 0;
   #slowSurvey: { readonly sentence: string; readonly atMs: number } | undefined;
@@ -295,11 +296,17 @@ export class Upkeep {
     const ages = [retention.maxAgeMs, deadLetter.maxAgeMs, retention.keys.maxAgeMs];
     const { id } = await this.#table.registration();
     const { saved, unsaved } = batchRetentionMs;
-    const swept = (await this.#value<number>("sweep", [id, ...ages, saved, unsaved])) ?? 0;
+    const maxRows = this.#sweepSize.of(sweptRows);
+    let swept: number | undefined;
+    try {
+      swept = (await this.#value<number>("sweep", [id, ...ages, saved, unsaved, maxRows])) ?? 0;
+    } finally {
+      this.#sweepSize.ended(clock.nowMs() - startMs, swept === undefined);
+    }
     if (swept > 0) this.changed();
     const restMs = (clock.nowMs() - startMs) * (1 / shares.sweep - 1);
     const periodMs = Math.min(pauseMs.idle, Math.max(pauseMs.busy, Math.min(...ages) / 10));
-    return Math.max(restMs, swept >= sweptRows ? 0 : periodMs);
+    return Math.max(restMs, swept >= maxRows ? 0 : periodMs);
   }
 
   /** The statements of the window report a database that is away, so a failure only waits. */

@@ -106,6 +106,27 @@ export class Paging {
     return item?.state === "ready" && this.#isSecond(item);
   }
 
+  /** The items that would be granted, if this one had not begun with their ordering key. */
+  heldBackBy(sequence: number): Item[] {
+    const [{ ready }, item] = [this.#state.store, this.get(sequence)];
+    if (!(item instanceof Item) || item.orderingKey === undefined) return [];
+    if (item.delivery === 0 || this.isParked(sequence)) return [];
+    const all = ready.ofOrderingKey(item.orderingKey, Infinity) ?? [];
+    return all.filter((it) => ready.blockedBy(it) === item && !this.isParked(it.sequence));
+  }
+
+  /** See `Kinds.isUnserved`. */
+  unservedKinds(nowMs: number): string[] {
+    return this.#state.store.kinds.unserved(nowMs);
+  }
+
+  /** Whether an item is delayed because it was given back, and its kind is unserved. */
+  isUnserved(sequence: number, nowMs: number): boolean {
+    const item = this.get(sequence);
+    if (item?.state !== "delayed" || item.lease?.end !== "release") return false;
+    return this.#state.store.kinds.isUnserved(item.kind ?? "", nowMs);
+  }
+
   /** From now on, a dead item that is redriven is not granted until `unpark`. */
   parkRedriven(): void {
     this.#state.store.parksRedriven = true;

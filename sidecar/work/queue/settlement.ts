@@ -92,6 +92,7 @@ export class Settler {
     // The time until it wakes is no waiting time.
     if (hasCause) item.order = 0;
     item.isSleepDelay = cause === ReleaseCause.SLEEP || cause === ReleaseCause.LOOK;
+    if (item.isSleepDelay) this.#store.kinds.markServed(item);
     if (cause === ReleaseCause.LOOK || cause === ReleaseCause.UNKNOWN_KIND) {
       this.#store.limiter.returnTokens(laneOf(item).key);
     }

@@ -1,4 +1,5 @@
 /** A queue whose items are the rows of a table. window.ts explains it. */
+export { StatementSize } from "./statement-size.ts";
 export {
   type EndedStatement,
   type Lane,

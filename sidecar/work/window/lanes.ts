@@ -1,6 +1,6 @@
 /** Decides which lanes are surveyed and loaded next. window.ts explains it. */
 import type { Paging } from "../queue/paging.ts";
-import { type Lane, pageLanes, type Row, type Statement } from "./table.ts";
+import { type Lane, pageLanes, type Row, type Statement, type SurveyedLane } from "./table.ts";
 
 /** The lanes of one priority share this many items, or fewer if they are large. */
 const levelItems = 1_000;
@@ -26,6 +26,8 @@ class Level {
   lanes = new Map<string, KnownLane>();
   /** The last key of the last page. Undefined if that page had all lanes. */
   cursor: string | undefined;
+  /** When its round began, and how many lanes of the round have become ready since. */
+  round = { fromUs: Infinity, newLanes: 0 };
   /** No load has been planned since its last page came. */
   isNew = false;
   /** Its last page has brought rows, so the next one need not wait for a poll. */
@@ -59,17 +61,21 @@ export class Lanes {
   /** The cursors of the next survey. */
   cursors(): Statement<"survey">["cursors"] {
     const levels = [...this.#levels.values()].filter((it) => this.#hasRoom(it));
-    return levels.map(({ priority, cursor }) => ({
+    return levels.map(({ priority, cursor, round }) => ({
       priority,
       ...(cursor !== undefined && { key: cursor }),
+      ...(cursor !== undefined && round.newLanes >= pageLanes && { untilUs: round.fromUs }),
     }));
   }
 
-  surveyed(cursors: Statement<"survey">["cursors"], lanes: readonly Lane[]): void {
+  surveyed(
+    { cursors, maxLanes }: Pick<Statement<"survey">, "cursors" | "maxLanes">,
+    lanes: readonly SurveyedLane[],
+  ): void {
     const pages = Map.groupBy(lanes, ({ priority }) => priority);
     for (const { priority } of cursors) {
       const level = this.#levels.get(priority);
-      if (level !== undefined) this.#turnPage(level, pages.get(priority) ?? []);
+      if (level !== undefined) this.#turnPage(level, pages.get(priority) ?? [], maxLanes);
     }
   }
 
@@ -151,10 +157,14 @@ export class Lanes {
     return cursor === undefined || (!isNew && this.#view.lanesOf(priority) < pageLanes);
   }
 
-  #turnPage(level: Level, page: readonly Lane[]): void {
+  #turnPage(level: Level, page: readonly SurveyedLane[], maxLanes: number): void {
+    for (const { fromUs, roundUs } of page) {
+      if (roundUs !== undefined) level.round = { fromUs: roundUs, newLanes: 0 };
+      else if (fromUs > level.round.fromUs) level.round.newLanes += 1;
+    }
     const earlier = level.lanes;
     level.lanes = new Map(page.map((it) => [it.key, wantedLane(it, earlier.get(it.key))]));
-    level.cursor = page.length < pageLanes ? undefined : page.at(-1)?.key;
+    level.cursor = page.length < maxLanes ? undefined : page.at(-1)?.key;
     level.isNew = true;
     level.hasProgress = false;
     if (level.cursor === undefined) return;

@@ -145,6 +145,7 @@ export class LoadedRows {
         isRedriven: run > entry.run,
         goesBack: holds > entry.holds || sleeps,
         isBlocked: entry.isBlocked,
+        isUnserved: this.#queue.paging.isUnserved(sequence, nowMs),
       };
       const failure = item && failureIn(item);
       rows.push({ id: entry.id, sequence, record, isNew: known === undefined, ...moves, failure });
@@ -237,7 +238,9 @@ export class LoadedRows {
     const { paging } = this.#queue;
     const item = paging.get(entry.sequence);
     if (!(item instanceof Item) || item.outcome !== undefined) return true;
-    const isFar = item.state === "delayed" && item.delayedUntilMs - nowMs > maxDelayMs;
+    const isFar =
+      paging.isUnserved(entry.sequence, nowMs) ||
+      (item.state === "delayed" && item.delayedUntilMs - nowMs > maxDelayMs);
     if (item.state === "leased" || !(isFar || paging.isParked(entry.sequence))) return false;
     if (!this.#isOfSchedule(item.ticket)) return true;
     paging.unpark(entry.sequence);
@@ -245,10 +248,12 @@ export class LoadedRows {
   }
 
   /**
-   * The rows of a unique key leave together. A recent outcome stays in any case.
+   * The rows of a key leave together. A recent outcome stays in any case.
    * @returns false if another row of its key must stay.
    */
   #leave(entry: Entry, nowMs: number): boolean {
+    const late = this.#queue.paging.heldBackBy(entry.sequence);
+    if (!late.every((it) => this.drop(it, nowMs))) return false;
     const all = entry.key === undefined ? [entry] : this.#ofKey(entry);
     if (!all.every((it) => it === entry || this.#mayLeave(it, nowMs))) return false;
     for (const it of all) if (it.endedAtMs === undefined) this.#forget(it);

@@ -35,6 +35,19 @@ export interface Lane {
   readonly fromUs: number;
 }
 
+export interface SurveyedLane extends Lane {
+  /** The first lane of a priority begins a round, and has the time of the survey here. */
+  readonly roundUs?: number;
+}
+
+export interface Cursor {
+  readonly priority: number;
+  /** Without a key, it stands before the first lane. */
+  readonly key?: string;
+  /** The lanes that have become ready after this time are left for the next round. */
+  readonly untilUs?: number;
+}
+
 /** A record, whose durations count from `ageMs` ago. */
 export interface AgedRecord {
   readonly record: ItemRecord;
@@ -95,6 +108,8 @@ export interface RowChange {
   readonly isRedriven: boolean;
   /** It has held its fairness key, or sleeps, and goes behind the others of its lane when due. */
   readonly goesBack: boolean;
+  /** It is delayed, and no worker has its kind. */
+  readonly isUnserved: boolean;
   /** It is ready, but waits for the first item of its unique key. */
   readonly isBlocked: boolean;
   /** Why it has failed. With a `pattern`, the code is that of its message group. */
@@ -142,11 +157,15 @@ interface Requests {
     readonly merges: readonly Merge[];
     readonly states: readonly StateChange[];
   };
-  /**
-   * Makes due rows ready, and finds the lanes that follow each cursor, round robin. A cursor
-   * without a key stands before the first lane.
-   */
-  survey: { readonly cursors: readonly { readonly priority: number; readonly key?: string }[] };
+  /** Makes due rows ready, and finds the lanes that follow each cursor, round robin. */
+  survey: {
+    readonly cursors: readonly Cursor[];
+    /** This limits the lanes of each priority. Four times as many rows are made ready. */
+    readonly maxLanes: number;
+    /** Of the unserved rows of each of these kinds, only `probes` are made ready. */
+    readonly unservedKinds: readonly string[];
+    readonly probes: number;
+  };
 }
 
 interface Results {
@@ -163,7 +182,7 @@ interface Results {
   write: { readonly freed: readonly Lane[]; readonly spareRows: readonly RowName[] };
   /** `addIds` are the oldest unmerged adds. `hasMoreDue`: more of them or of due rows are left. */
   survey: {
-    readonly lanes: readonly Lane[];
+    readonly lanes: readonly SurveyedLane[];
     readonly overdueIds: readonly number[];
     readonly addIds: readonly number[];
     readonly hasMoreDue: boolean;

@@ -2,6 +2,7 @@
 import type { ForwardedAdds } from "../replication/index.ts";
 import type { LoadedRows } from "./loaded-rows.ts";
 import type { Merges } from "./merges.ts";
+import type { StatementSize } from "./statement-size.ts";
 import { type ResultOf, type Row, rowIdOf, type Statement } from "./table.ts";
 
 /** The most rows that one statement fetches. */
@@ -72,8 +73,9 @@ export class Visits {
   }
 
   /** @returns undefined if no row is needed. */
-  plan(maxBytes: number): Statement<"fetch"> | undefined {
-    const addIds = this.#addIds;
+  plan(maxBytes: number, size: StatementSize): Statement<"fetch"> | undefined {
+    const maxRows = size.of(maxFetchedRows);
+    const addIds = this.#addIds.slice(0, maxRows);
     const surveyed = this.#overdueIds.length + addIds.length;
     if (this.#waiting.size + this.#watched.size + surveyed === 0) return undefined;
     const [visits, ids, tickets, watchedIds]: [number[], number[], string[], number[]] = [
@@ -82,16 +84,18 @@ export class Visits {
       [],
       [],
     ];
-    for (const [visit, own] of this.#waiting) {
-      if (ids.length + own.length > maxFetchedRows) break;
+    for (const [visit, all] of this.#waiting) {
+      const own = all.slice(0, maxRows);
+      if (ids.length + own.length > maxRows) break;
+      this.#waiting.set(visit, own);
       visits.push(visit);
       ids.push(...own);
     }
-    ids.push(...this.#overdueIds);
+    ids.push(...this.#overdueIds.slice(0, maxRows));
     this.#overdueIds = [];
     this.#addIds = [];
     for (const [ticket, id] of this.#watched) {
-      if (tickets.length === maxFetchedRows) break;
+      if (tickets.length === maxRows) break;
       tickets.push(ticket);
       watchedIds.push(id);
     }
@@ -101,7 +105,7 @@ export class Visits {
       ids: [...new Set(ids)].filter(isAbsent),
       watchedIds: watchedIds.filter(isAbsent),
     };
-    return { name: "fetch", ...absent, addIds, maxBytes };
+    return { name: "fetch", ...absent, addIds, maxBytes: size.of(maxBytes) };
   }
 
   /** Call it when the rows of the result have been loaded. */

@@ -22,6 +22,7 @@ import {
   type QueuePodEffect,
   type QueuePodInput,
 } from "../replication/index.ts";
+import { StatementSize } from "./statement-size.ts";
 import { nextMultipleMs } from "./surveys.ts";
 import type { EndedStatement, Statement } from "./table.ts";
 import type { Visited } from "./visits.ts";
@@ -66,6 +67,13 @@ export class WindowPod {
   readonly #components: WindowPodComponents;
   readonly #outbox: PodOutbox;
   readonly #forwarder: Forwarder;
+  readonly #sizes = {
+    load: new StatementSize(),
+    fetch: new StatementSize(),
+    survey: new StatementSize(),
+  };
+  /** When each running statement began. It may end after its term. */
+  readonly #startsMs = new Map<Statement, number>();
   #effects: TableEffect[] = [];
   #term: Term | undefined;
   #window: Window | undefined;
@@ -200,6 +208,9 @@ export class WindowPod {
     const window = this.#window;
     this.#outbox.perform(window?.finish(nowMs) ?? [], nowMs);
     if (this.#claim === undefined) this.#claimOrResign(nowMs);
+    for (const it of this.#effects) {
+      if (it.type === "statement") this.#startsMs.set(it.statement, nowMs);
+    }
     const effects = [...this.#effects, ...this.#outbox.take()];
     this.#effects = [];
     return effects;
@@ -236,7 +247,16 @@ export class WindowPod {
     return Math.min(claimWait.maxMs, claimWait.perTermMs * this.#components.ownTerms());
   }
 
+  #resize({ name, statement, result }: EndedStatement, nowMs: number): void {
+    const tookMs = nowMs - (this.#startsMs.get(statement) ?? nowMs);
+    this.#startsMs.delete(statement);
+    if (name === "load" || name === "fetch" || name === "survey") {
+      this.#sizes[name].ended(tookMs, result === undefined);
+    }
+  }
+
   #statementEnded(ended: EndedStatement, nowMs: number): void {
+    this.#resize(ended, nowMs);
     if (ended.statement === this.#claim) {
       this.#claim = undefined;
       this.#claimAtMs = nextMultipleMs(claimPeriodMs, nowMs);
@@ -272,6 +292,7 @@ export class WindowPod {
       {
         options,
         createQueue: (scheduledTicket) => createQueue(term.queueId, scheduledTicket),
+        sizes: this.#sizes,
         emit: (effect) => this.#effects.push(effect),
       },
       nowMs,

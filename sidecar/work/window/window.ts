@@ -27,10 +27,16 @@
  * found. Only surveys must cross dead rows, so they run beside the writes, for at most a fifth of
  * the time (surveys.ts). They poll, because NOTIFY would serialize the application's commits.
  *
+ * A *round* leads once through the keys of a priority. It takes in about a page of lanes that have
+ * become ready after its start, and leaves the rest to the next, or rising keys would never end it.
+ *
+ * **Unserved kinds.** When workers only give the items of a kind back, these stay delayed in the
+ * table, because each try costs three writes. One row a second probes whether that has changed.
+ *
  * **Ordering keys.** Only the first open row of a key is loaded. A load marks the others as
  * blocked, and the write that ends the first frees the next. Producers never decide this, so there
- * is no race. A row that commits late may be the first beside one that runs. The engine holds it
- * back.
+ * is no race. A row that commits late must not pass one that has begun, so a grant moves its row to
+ * the front. If the late row is loaded by then, the engine holds it back, and both leave together.
  *
  * **Unique keys.** Such an add is an insert too, which the primary then merges (merges.ts).
  *
@@ -54,8 +60,17 @@ import {
 import { Lanes } from "./lanes.ts";
 import { LoadedRows } from "./loaded-rows.ts";
 import { Merges } from "./merges.ts";
+import type { StatementSizes } from "./statement-size.ts";
 import { Surveys } from "./surveys.ts";
-import type { EndedStatement, ReadRows, ResultOf, Row, RowName, Statement } from "./table.ts";
+import {
+  type EndedStatement,
+  pageLanes,
+  type ReadRows,
+  type ResultOf,
+  type Row,
+  type RowName,
+  type Statement,
+} from "./table.ts";
 import { type Visited, Visits } from "./visits.ts";
 
 const mebibyte = 1_048_576;
@@ -69,6 +84,8 @@ const maxLoadBytes = 16 * mebibyte;
 /** Each of 32 schedules can add two items before a write has replaced their ids. */
 const spareRows = 64;
 
+const probePeriodMs = 1_000;
+
 /** The window decides what leaves, so the engine must drop nothing and refuse nothing. */
 const unlimited = { maxItems: Infinity, maxBytes: Infinity, maxAgeMs: Infinity } as const;
 
@@ -76,6 +93,7 @@ export interface WindowComponents {
   /** Makes an empty queue with the current options. `scheduledTicket` names its new items. */
   readonly createQueue: (scheduledTicket: () => string | undefined) => DemandQueue;
   readonly options: () => DemandOptions;
+  readonly sizes: StatementSizes;
   readonly emit: (effect: Visited | { type: "statement"; statement: Statement }) => void;
 }
 
@@ -104,6 +122,7 @@ export class Window {
   #mayLoad = false;
   #lastName: Statement["name"] = "start";
   #shedAtItems: number = windowLimits.items;
+  #probeAtMs = 0;
   #lastTickMs: number;
 
   constructor(term: number, components: WindowComponents, nowMs: number) {
@@ -200,7 +219,7 @@ export class Window {
     }
     if (this.#running === undefined) this.#runNext(nowMs);
     if (nowMs >= this.#surveyAtMs) {
-      this.#survey = { name: "survey", cursors: this.#lanes.cursors() };
+      this.#survey = this.#planSurvey(nowMs);
       this.#surveys.started(nowMs);
       this.#components.emit({ type: "statement", statement: this.#survey });
     }
@@ -256,7 +275,7 @@ export class Window {
     this.#survey = undefined;
     this.#surveys.ended((result?.lanes.length ?? 0) > 0, nowMs);
     if (result === undefined) return;
-    this.#lanes.surveyed(statement.cursors, result.lanes);
+    this.#lanes.surveyed(statement, result.lanes);
     this.visits.surveyed(result);
     this.#mayLoad = true;
     if (result.hasMoreDue) this.#surveys.ask();
@@ -271,7 +290,7 @@ export class Window {
     const maxAgeMs = Math.min(retention.maxAgeMs, deadLetter.maxAgeMs);
     this.#merges.review();
     if (this.#rows.review(maxAgeMs, nowMs)) this.#surveys.ask();
-    const fetch = () => this.visits.plan(maxLoadBytes);
+    const fetch = () => this.visits.plan(maxLoadBytes, this.#components.sizes.fetch);
     const write = () => this.#planWrite(nowMs);
     const load = () => this.#planLoad(nowMs);
     const orders = { write: [load, fetch, write], load: [fetch, write, load] };
@@ -281,6 +300,16 @@ export class Window {
       const statement = plan();
       if (statement !== undefined) return this.#run(statement, nowMs);
     }
+  }
+
+  #planSurvey(nowMs: number): Statement {
+    const { survey, load } = this.#components.sizes;
+    // A load reads at least one row of each lane.
+    const maxLanes = Math.min(survey.of(pageLanes), load.of(pageLanes));
+    const probes = nowMs >= this.#probeAtMs ? 1 : 0;
+    if (probes > 0) this.#probeAtMs = nowMs + probePeriodMs;
+    const unservedKinds = this.queue.paging.unservedKinds(nowMs);
+    return { name: "survey", cursors: this.#lanes.cursors(), maxLanes, unservedKinds, probes };
   }
 
   #planWrite(nowMs: number): Statement | undefined {
@@ -301,9 +330,11 @@ export class Window {
     const used = this.queue.bytes.open;
     // Leased items count too, because the next primary must load them all.
     const isFull = used >= max + Math.min(max, maxLoadBytes) && this.queue.paging.hasLeases;
-    const lanes = isFull ? [] : this.#lanes.plan({ used, max });
-    if (lanes.length === 0) return undefined;
-    const maxBytes = Math.max(0, Math.min(maxLoadBytes, max - used));
+    const wanted = isFull ? [] : this.#lanes.plan({ used, max });
+    if (wanted.length === 0) return undefined;
+    const size = this.#components.sizes.load;
+    const lanes = wanted.map((it) => ({ ...it, count: size.of(it.count) }));
+    const maxBytes = Math.max(0, Math.min(size.of(maxLoadBytes), max - used));
     return { name: "load", term: this.#term, lanes, knownIds: this.#rows.openIds, maxBytes };
   }
 

@@ -1,6 +1,9 @@
 /**
  * The same calls run on the same rows of one Demand, in tables with different histories.
  * sidecar/work/postgres/sql/settings.sql has the rules by which a statement passes.
+ *
+ * One cost is not covered: a search that no index serves walks the ids of all Demands, up to
+ * 100,000 in a statement. Here the ids of other Demands lie outside its range.
  */
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -8,7 +11,8 @@ import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgr
 import { skipUnless } from "../../support/skip-unless.ts";
 import { type Reads, readsOf, unmeasuredLines } from "../../support/statement-reads.ts";
 
-const demands = `insert into spillway.demands select n, 'd' || n, 'shop', 1 from generate_series(1, 60) n;
+const demands = `insert into spillway.demands
+    select n, 'd' || n, 'shop', 1 from generate_series(1, 60) n;
   insert into spillway.terms
     select id, 1, 'a', 1, now(), pg_postmaster_start_time() from spillway.demands;
   select setval('spillway.ids', 1000000)`;
@@ -19,8 +23,8 @@ const states = "ready delayed blocked leased done dead cancelled expired merged 
 /** Fills all tables for a Demand. The first ten rows of each state are old. */
 function fill(demand: number, perState: number): string {
   return `insert into spillway.items (id, position, demand, state, priority, secret, fairness_key,
-      ready_at, recorded_at, added_at, state_at, deadline_at, merged_into, kind, batch, ordering_key,
-      unique_key, idempotency_key, receipt, code, is_retry, request)
+      ready_at, recorded_at, added_at, state_at, deadline_at, merged_into, kind, batch,
+      ordering_key, unique_key, idempotency_key, receipt, code, is_retry, request)
     select id, id, ${demand}, state::spillway.state, 4, '', 'f' || n % 5, at, at, at, at, at, 1,
       'k' || n % 50, 'b' || n % 50, case when n % 2 = 1 then 'o' || n % 50 end,
       case when n % 2 = 0 then 'u' || case when state = 'done' then 2 else n end end,
@@ -28,13 +32,16 @@ function fill(demand: number, perState: number): string {
     from string_to_table('${states}', ' ') with ordinality s (state, rank),
       generate_series(1, ${perState}) n, lateral (select
         ${demand - 1} * 100000 + (rank - 1) * 1000 + n as id,
-        now() + case when n <= 10 then interval '-1 day' else '1 day' end + n * interval '1 s' as at) it
+        now() + case when n <= 10 then interval '-1 day' else '1 day' end
+          + n * interval '1 s' as at) it
     order by id;
     insert into spillway.batches (demand, id, moved_at)
-      select ${demand}, 'b' || n, now() + case when n % 40 = 1 then interval '-1 day' else '1 day' end
+      select ${demand}, 'b' || n,
+        now() + case when n % 40 = 1 then interval '-1 day' else '1 day' end
       from generate_series(1, ${perState}) n;
     insert into spillway.records
-      select ${demand}, n, now(), case when n < 5 then n end, '' from generate_series(1, ${perState}) n`;
+      select ${demand}, n, now(), case when n < 5 then n end, ''
+      from generate_series(1, ${perState}) n`;
 }
 
 /** A search changes its method when this many rows have a state. */
@@ -140,6 +147,16 @@ skipUnless(hasPostgres(), needsPostgres)("the statements of the schema", () => {
     expect(await unmeasuredLines(pool, [...expected.values()])).toEqual([]);
     const fewer = [...expected.values()].filter(({ text }) => !text.includes("with postponed"));
     expect(await unmeasuredLines(pool, fewer)).toContainEqual(expect.stringMatching(/^sweep/));
+  });
+
+  test("a load looks a busy ordering key up at most twice, and a write once", async () => {
+    const oneKey = "update spillway.items set ordering_key = 'busy', unique_key = null";
+    const seen = await measure(
+      [fill(1, 300), oneKey],
+      calls.filter((it) => /^(load|write)/.test(it)),
+    );
+    const lookups = [...seen.values()].filter(({ name }) => name === "first_of_key");
+    expect(lookups.map(({ rows }) => rows)).toEqual([2, 1]);
   });
 
   test.each(Object.entries(histories))(

@@ -29,7 +29,7 @@ const expected = [
   // These programs outlive their sidecar, which acknowledges no add while it stops.
   / was refused: DRAINING$/,
   // A busy machine makes a connection time out. `awaitHealth` notices if that lasts.
-  /the database cannot be used .* cannot be reached \(timeout\)/,
+  /the database cannot be used .* (cannot be reached \(timeout\)|is slow)/,
 ];
 
 /**

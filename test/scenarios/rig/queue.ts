@@ -132,6 +132,11 @@ export class Queue {
     return this.#fixture.wait(durationMs);
   }
 
+  /** Replaces the worker by one that has only this kind, or all. Only the SDK's driver can. */
+  deploy(onlyKind?: string): Promise<void> {
+    return this.#fixture.driver.call("deploy", onlyKind);
+  }
+
   /** Runs a statement as the owner of the schema. @returns its rows. */
   sql(text: string, ...values: unknown[]): Promise<Json[]> {
     if (this.#fixture.sql === undefined) throw new Error("The scenario must need `sql`.");

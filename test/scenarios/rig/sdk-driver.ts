@@ -15,7 +15,8 @@ import type { Driver, DriverSetup, Ending, FunctionStep, Task } from "./driver.t
 export class SdkDriver implements Driver {
   readonly #report: DriverSetup["report"];
   readonly #demand: Demand<Task>;
-  readonly #capability: Capability<Task>;
+  readonly #newCapability: (onlyKind?: string) => Capability<Task>;
+  #capability: Capability<Task>;
   readonly #hanging = new Map<string, () => void>();
 
   constructor(setup: DriverSetup, producer: Program, worker: Program) {
@@ -23,7 +24,9 @@ export class SdkDriver implements Driver {
     const work = (task: Task, job: WorkContext) => this.#work(task, job);
     this.#report = report;
     this.#demand = producer.run(() => new Demand<Task>(json));
-    this.#capability = worker.run(() => new Capability<Task>({ json, concurrency }, work));
+    this.#newCapability = (kind) =>
+      worker.run(() => new Capability<Task>({ json, concurrency }, kind ? { [kind]: work } : work));
+    this.#capability = this.#newCapability();
     if (hasHandler) {
       this.#demand.handler((_task, _outcome, { ticket = "" }) =>
         report({ type: "outcome", ticket }),
@@ -34,6 +37,11 @@ export class SdkDriver implements Driver {
   readonly call: Driver["call"] = async (method, ...args) => {
     const demand = this.#demand;
     if (method === "finish") return this.#hanging.get(args[0])?.();
+    if (method === "deploy") {
+      await this.#capability.close();
+      this.#capability = this.#newCapability(args[0]);
+      return undefined;
+    }
     if (method === "result") return demand.result(args[0]).then((result) => ({ result }), endingOf);
     const response = await Reflect.get(demand, method).apply(demand, args);
     return method === "add" || method === "addInTransaction" ? response.id : response;

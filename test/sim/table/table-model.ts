@@ -10,7 +10,6 @@ import { rowOf, RowTickets } from "../../../sidecar/work/postgres/rows.ts";
 import {
   type EndedStatement,
   type Lane,
-  pageLanes,
   recentOutcomes,
   type ResultOf,
   type Row,
@@ -48,6 +47,7 @@ interface StoredRow extends NewRow, RowName {
   readonly addedAtMs: number;
   releasedAtMs?: number;
   isSuperseded?: boolean | undefined;
+  isUnserved?: boolean;
   mergedInto?: number;
   sequence?: number;
   record?: Uint8Array;
@@ -176,7 +176,7 @@ export class TableModel {
     load: (statement) => this.#load(statement),
     fetch: (statement) => this.#fetch(statement),
     write: (statement) => this.#write(statement),
-    survey: ({ cursors }) => this.#survey(cursors),
+    survey: (statement) => this.#survey(statement),
   };
 
   claim(primary: Member, statement: Statement<"claim">): EndedStatement<"claim"> {
@@ -311,6 +311,8 @@ export class TableModel {
     if (record === undefined) return this.#discard(row);
     if (row.state === "leased") row.releasedAtMs = nowMs;
     if (isRedriven || row.state === "unmerged") row.position = ++this.#lastId;
+    else if (record.state === "leased" && row.orderingKey !== undefined) row.position = 0;
+    row.isUnserved = change.isUnserved;
     row.isSuperseded = record.isSuperseded;
     if (!(row.isSuperseded && isDead(row))) {
       row.stateAtMs = nowMs + (record.state === "delayed" ? record.readyInMs : 0);
@@ -339,20 +341,30 @@ export class TableModel {
     if (batch !== undefined && end !== undefined) batch[end] += change;
   }
 
-  #survey(cursors: Statement<"survey">["cursors"]): ResultOf<"survey"> {
+  #survey({ cursors, maxLanes, unservedKinds, probes }: Statement<"survey">): ResultOf<"survey"> {
     const { nowMs } = this.#world;
     const overdueIds: number[] = [];
+    const probesLeft = new Map(unservedKinds.map((it) => [it, probes]));
     for (const row of this.#open) {
-      if (row.state === "delayed" && row.stateAtMs <= nowMs) row.state = "ready";
+      const left = row.isUnserved ? probesLeft.get(row.kind ?? "") : undefined;
+      if (row.state === "delayed" && row.stateAtMs <= nowMs && left !== 0) {
+        row.state = "ready";
+        if (left !== undefined) probesLeft.set(row.kind ?? "", left - 1);
+      }
       if (row.deadlineAtMs <= nowMs && isWaiting(row)) overdueIds.push(row.id);
     }
     const byPriority = Map.groupBy(this.#ready(), ({ priority }) => priority);
-    const lanes = cursors.flatMap(({ priority, key: after }) => {
+    const lanes = cursors.flatMap(({ priority, key: after, untilUs = Infinity }) => {
       const byKey = Map.groupBy(byPriority.get(priority) ?? [], ({ key }) => key);
-      const keys = [...byKey.keys()].sort();
-      const later = keys.filter((key) => after === undefined || key > after);
-      const page = [...later, ...keys.slice(0, keys.length - later.length)].slice(0, pageLanes);
-      return page.flatMap((key) => byKey.get(key)?.slice(0, 1).map(laneOf) ?? []);
+      const all = [...byKey.keys()]
+        .sort()
+        .flatMap((key) => byKey.get(key)?.slice(0, 1).map(laneOf) ?? []);
+      const later = all.filter(
+        (it) => after !== undefined && it.key > after && it.fromUs <= untilUs,
+      );
+      const next = all.slice(0, later[0] && all.indexOf(later[0]));
+      const round = next.map((it, at) => (at === 0 ? { ...it, roundUs: nowMs * 1_000 } : it));
+      return [...later, ...round].slice(0, maxLanes);
     });
     const addIds = [...this.#open].filter(({ state }) => state === "unmerged").map(({ id }) => id);
     return { lanes, overdueIds, addIds, hasMoreDue: false };

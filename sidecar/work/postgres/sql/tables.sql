@@ -62,7 +62,9 @@ create index by_move on spillway.batches (demand, is_saved, moved_at) where move
 -- There is no foreign key, because each add would lock its Demand's row.
 create table spillway.items (
   id bigint primary key,
-  position bigint, -- within its ordering key or its unique key. Null once it is superseded
+  -- Its place within its ordering key, which is 0 once it has had a lease. Or its place within its
+  -- unique key, which is null once it is superseded.
+  position bigint,
   merged_into bigint, -- the item of a merged add, which is never merged itself
   sequence bigint, -- the primary's number for it, at the last change
   ready_at timestamptz not null,
@@ -81,6 +83,7 @@ create table spillway.items (
   keeps_existing boolean,
   secret bytea not null,
   kind text collate "C",
+  unserved_kind text collate "C", -- its kind, or `*` for none, if it waits for a worker with it
   batch text collate "C",
   fairness_key text collate "C" not null,
   ordering_key text collate "C",
@@ -105,7 +108,8 @@ alter sequence spillway.ids owned by spillway.items.id;
 
 create index by_lane on spillway.items (demand, priority, fairness_key, ready_at, id)
   where state = 'ready';
-create index by_due on spillway.items (demand, priority, state_at) where state = 'delayed';
+create index by_due on spillway.items (demand, coalesce(unserved_kind, ''), priority, state_at)
+  where state = 'delayed';
 create index by_state on spillway.items (demand, state, state_at)
   where state not in ('ready', 'delayed');
 create index by_order on spillway.items (demand, ordering_key, position)

@@ -1,9 +1,10 @@
 
--- Deletes up to 5,000 rows of each end state that are past their retention, and as many batches,
+-- Deletes up to `max_rows` of each end state that are past their retention, and as many batches,
 -- and returns the most of one sort. A row stays without its outcome while its key or its receipt may
 -- be asked for. A merged add stays while its item does. It is tested again when its age has doubled.
 create function spillway.sweep(d int, outcomes_ms float8, dead_ms float8, keys_ms float8,
-  saved_ms float8, unsaved_ms float8) returns int language plpgsql as $$
+  saved_ms float8, unsaved_ms float8, max_rows int default 5000) returns int
+language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
   ended record;
@@ -19,7 +20,7 @@ begin
     old := array(select id from spillway.items
       where demand = d and state = ended.state and state not in ('ready', 'delayed')
         and state_at <= ended.before
-      order by state_at limit 5000 for update skip locked);
+      order by state_at limit max_rows for update skip locked);
     most := greatest(most, cardinality(old));
     continue when cardinality(old) = 0;
     if ended.state = 'merged' then
@@ -49,7 +50,7 @@ begin
       select ctid from spillway.batches
       where demand = d and is_saved = idle.is_saved and moved_at <= idle.before
         and not spillway.has_open_rows(d, id)
-      order by moved_at limit 5000 for update skip locked));
+      order by moved_at limit max_rows for update skip locked));
     get diagnostics deleted = row_count;
     most := greatest(most, deleted);
   end loop;

@@ -71,6 +71,10 @@ declare
   r spillway.loaded;
   bytes bigint := 0;
   behind bigint[] := '{}';
+  -- A lookup crosses the old versions of a key's rows, so a busy key is not looked up for each row.
+  busy_keys text[] := '{}';
+  firsts bigint[] := '{}';
+  first bigint;
 begin
   for r in select found.* from unnest(priorities, keys, from_us, counts) l (priority, key, us, count),
     lateral (select * from spillway.loaded i
@@ -80,7 +84,15 @@ begin
       order by i.ready_at, i.id limit l.count) found
   loop
     if r.ordering_key is not null then
-      if r.id <> spillway.first_of_key(d, r.ordering_key) then
+      first := firsts[array_position(busy_keys, r.ordering_key)];
+      if first is null then
+        first := spillway.first_of_key(d, r.ordering_key);
+        if r.id <> first then
+          busy_keys := busy_keys || r.ordering_key;
+          firsts := firsts || first;
+        end if;
+      end if;
+      if r.id <> first then
         behind := behind || r.id;
         r.state := 'blocked';
         return next spillway.without_item(r);
@@ -185,6 +197,7 @@ begin
     update spillway.items i set
       state = c.state, sequence = c.sequence, code = c.code, pattern = c.pattern,
       recorded_at = t, is_retry = c.is_retry,
+      unserved_kind = case when c.move = 'unserved' then coalesce(i.kind, '*') end,
       state_at = case when c.move = 'superseded' and i.state = 'dead' then i.state_at
         else t + spillway.ms(coalesce(c.due_ms, 0)) end,
       released_at = case when i.unique_key is not null and i.state = 'leased'
@@ -197,6 +210,7 @@ begin
         else t + spillway.ms(coalesce(c.due_ms, 0)) end,
       position = case when i.position is null or c.move = 'superseded' then null
         when c.move = 'redriven' or i.state = 'unmerged' then nextval('spillway.ids')
+        when c.state = 'leased' and i.ordering_key is not null then 0
         else i.position end,
       deadline_at = case when c.move = 'redriven'
         then t + spillway.ms(c.deadline_ms) else i.deadline_at end
@@ -271,12 +285,49 @@ begin
   return jsonb_build_object('spareRows', spillway.spare_rows(jsonb_array_length(rare -> 'added')));
 end $$;
 
--- It needs no term: a row that is due is ready, whoever is the primary.
-create function spillway.survey(d int, cursors jsonb, most int) returns jsonb
+-- Makes up to `most` due rows of one `unserved_kind` ready, the urgent first. Returns their number.
+create function spillway.wake_kind(d int, of_kind text, most int) returns int
 language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
-  woken int;
+  due bigint[];
+begin
+  due := array(select id from generate_series(9, 0, -1) p, lateral (
+    select id from spillway.items
+    where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = of_kind
+      and priority = p and state_at <= t
+    order by state_at for update skip locked) i limit most);
+  if cardinality(due) > 0 then update spillway.items set state = 'ready' where id = any (due); end if;
+  return cardinality(due);
+end $$;
+
+-- Makes up to `most` due rows ready, but only `probes` of each kind in `unserved`.
+create function spillway.wake(d int, most int, unserved text[], probes int) returns int
+language plpgsql as $$
+declare
+  of_kind text := '';
+  woken int := 0;
+begin
+  while of_kind is not null and woken < most loop
+    woken := woken + spillway.wake_kind(d, of_kind,
+      case when of_kind = any (array_replace(unserved, '', '*')) then probes else most - woken end);
+    select coalesce(unserved_kind, '') into of_kind from spillway.items
+    where demand = d and state = 'delayed' and coalesce(unserved_kind, '') > of_kind
+    order by 1 limit 1;
+  end loop;
+  return woken;
+end $$;
+
+-- It needs no term: a row that is due is ready, whoever is the primary.
+create function spillway.survey(d int, cursors jsonb, most int, unserved text[] default '{}',
+  probes int default 0) returns jsonb
+language plpgsql as $$
+declare
+  t timestamptz := clock_timestamp();
+  most_woken int := 4 * most;
+  woken int := spillway.wake(d, most_woken, unserved, probes);
+  until timestamptz;
+  round jsonb;
   level record;
   lane record;
   after text;
@@ -284,25 +335,25 @@ declare
   lanes jsonb[] := '{}';
   adds bigint[] := spillway.unmerged_rows(d, null, (select last_value from spillway.ids));
 begin
-  update spillway.items set state = 'ready' where id = any (array(
-    select due.id from generate_series(9, 0, -1) p, lateral (
-      select id from spillway.items
-      where demand = d and state = 'delayed' and priority = p and state_at <= t
-      order by state_at for update skip locked) due
-    limit 2000));
-  get diagnostics woken = row_count;
-  for level in select * from jsonb_to_recordset(cursors) as c (priority smallint, key text) loop
+  for level in select * from jsonb_to_recordset(cursors)
+    as c (priority smallint, key text, "untilUs" bigint)
+  loop
+    until := coalesce(spillway.from_us(level."untilUs"), 'infinity');
     after := level.key;
     first := null;
     for count in 1 .. most loop
+      round := '{}';
       if after is not null then
         select fairness_key, ready_at into lane from spillway.items
         where demand = d and state = 'ready' and priority = level.priority and fairness_key > after
+          and ready_at <= until
         order by fairness_key, ready_at limit 1;
       end if;
       if after is null or not found then
         -- Without a cursor, the first lane is known not to come again.
         exit when level.key is null and first is not null;
+        until := 'infinity';
+        round := jsonb_build_object('roundUs', spillway.to_us(t));
         select fairness_key, ready_at into lane from spillway.items
         where demand = d and state = 'ready' and priority = level.priority
         order by fairness_key, ready_at limit 1;
@@ -310,12 +361,12 @@ begin
       exit when not found or lane.fairness_key = first;
       after := lane.fairness_key;
       first := coalesce(first, after);
-      lanes := lanes || jsonb_build_object(
-        'priority', level.priority, 'key', after, 'fromUs', spillway.to_us(lane.ready_at));
+      lanes := lanes || (round || jsonb_build_object(
+        'priority', level.priority, 'key', after, 'fromUs', spillway.to_us(lane.ready_at)));
     end loop;
   end loop;
   return jsonb_build_object('lanes', lanes, 'addIds', adds,
-    'hasMoreDue', woken = 2000 or cardinality(adds) = 500, 'overdueIds', array(
+    'hasMoreDue', woken >= most_woken or cardinality(adds) = 500, 'overdueIds', array(
       select id from spillway.items where demand = d and deadline_at <= t and state < 'leased'
       order by deadline_at limit 500));
 end $$;

@@ -23,7 +23,7 @@ function surveyed(keys: string[]) {
   });
   const survey = (found: string[]) =>
     lanes.surveyed(
-      [{ priority: 4 }],
+      { cursors: [{ priority: 4 }], maxLanes: pageLanes },
       found.map((it) => lane(it)),
     );
   const plan = (used = 0) => lanes.plan({ used, max: maxBytes });
@@ -104,6 +104,20 @@ test("many lanes get one share each in a round, and the next page waits for room
   survey(["a"]);
   lanes.loaded(plan(), rows("a", 1));
   expect([cursor(), lanes.wantsPage]).toEqual([{ priority: 4 }, false]);
+});
+
+test("a round takes in one page of lanes that are newer than it, so rising keys end it", () => {
+  const { lanes, plan, cursor } = surveyed([]);
+  const untilUsAfter = (fromUs: number, first = {}) => {
+    const found = page("a").map((key, at) => ({ ...lane(key, fromUs), ...(at === 0 && first) }));
+    lanes.surveyed({ cursors: [{ priority: 4 }], maxLanes: pageLanes }, found);
+    plan();
+    return cursor()?.untilUs;
+  };
+  expect(untilUsAfter(10, { roundUs: 20 })).toBeUndefined();
+  expect(untilUsAfter(10)).toBeUndefined();
+  expect(untilUsAfter(30)).toBe(20);
+  expect(untilUsAfter(30, { roundUs: 40 })).toBeUndefined();
 });
 
 test("free lanes of the last page take the places of blocked keys", () => {

@@ -69,6 +69,30 @@ test.each([
   expect([pod.phase, pod.nextDeadlineMs()]).toEqual(["forwarder", atMs]);
 });
 
+test("a load and a fetch that time out are smaller in the next term, and grow again", () => {
+  const { running, end } = primaryPod();
+  const overdueIds = Array.from({ length: 500 }, (_, id) => id);
+  const found = { lanes: [{ priority: 4, key: "", fromUs: 0 }], overdueIds, addIds: [] };
+  const timeOut = (nowMs: number, name: string) => {
+    end(nowMs, name);
+    const term = { ...claimed().term, number: nowMs, primarySince: nowMs };
+    end(nowMs, "claim", { ...claimed(), term });
+    end(nowMs, "start", started);
+  };
+  end(1_003, "survey", found);
+  expect(running.get("load")).toMatchObject({ lanes: [{ count: 1_000 }] });
+  timeOut(12_000, "load");
+  expect(running.get("survey")).toMatchObject({ maxLanes: 125 });
+  end(12_001, "survey", found);
+  expect(running.get("load")).toMatchObject({ lanes: [{ count: 250 }] });
+  end(12_002, "load", started);
+  timeOut(23_000, "fetch");
+  end(23_001, "survey", found);
+  expect(running.get("load")).toMatchObject({ lanes: [{ count: 500 }] });
+  end(23_002, "load", started);
+  expect(running.get("fetch")).toMatchObject({ ids: overdueIds.slice(0, 250) });
+});
+
 test("a pod claims at once when it loses its connection to the primary", () => {
   const { running, tick, end } = newPod();
   tick(0);
