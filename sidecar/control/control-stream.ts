@@ -103,7 +103,11 @@ export class ControlStream {
 
   /** Sends a message. Ends the stream if too many are queued because the operator does not read. */
   send(message: AttachRequest): void {
-    if (this.#closed || this.#outbox.push(message)) return;
+    // A busy operator must not work through old states while a queue waits for its next term.
+    const kind = message.kind.case;
+    const isState = kind === "queueStatuses" || kind === "report";
+    if (this.#closed || this.#outbox.push(message, (it) => isState && it.kind.case === kind))
+      return;
     const bound = String(streamLimits.maxQueuedMessages);
     this.#end({ refusal: undefined, reason: `${bound} messages wait for the operator` });
   }

@@ -10,8 +10,13 @@ export class Outbox<T> implements AsyncIterable<T> {
     this.#capacity = capacity;
   }
 
-  /** @returns false, without queuing the message, if the outbox is full or closed. */
-  push(message: T): boolean {
+  /**
+   * @param isOutdated finds a queued message that is dropped, because this one supersedes it.
+   * @returns false, without queuing the message, if the outbox is full or closed.
+   */
+  push(message: T, isOutdated?: (queued: T) => boolean): boolean {
+    const index = isOutdated ? this.#queue.findIndex(isOutdated) : -1;
+    if (index >= 0) this.#queue.splice(index, 1);
     if (this.#closed || this.#queue.length >= this.#capacity) return false;
     this.#queue.push(message);
     this.#wake?.();

@@ -141,7 +141,7 @@ export const mutations: readonly Mutation[] = [
     name: "waiting-pod-backs-off",
     checker: "test/unit/sidecar/work/replication/queue-pod.test.ts",
     file: "sidecar/work/replication/queue-pod.ts",
-    from: "if (this.#farewell !== undefined || this.#isRemoved || this.#ownTerm) return false;",
+    from: "if (this.#isRemoved || this.#ownTerm) return false;",
     to: "return false;",
   },
   {

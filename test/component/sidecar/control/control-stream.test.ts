@@ -218,6 +218,19 @@ describe("a control stream", () => {
     expect(ends[0]?.reason).toMatch(/256 messages wait/);
   });
 
+  it("sends only the latest of the queue statuses that wait for the operator", async () => {
+    const operator = await operatorOf();
+    const { stream, ends } = await attached(operator);
+    const far = await eventually(() => operator.stream("pod-a"));
+    for (let deadItems = 1; deadItems <= 300; deadItems++) {
+      const value = { queues: [{ deadItems }] };
+      stream.send(create(AttachRequestSchema, { kind: { case: "queueStatuses", value } }));
+    }
+    expect(ends).toEqual([]);
+    const first = await eventually(() => far.all("queueStatuses")[0]);
+    expect(first.queues).toMatchObject([{ deadItems: 300 }]);
+  });
+
   it("calls no handler after it is closed", async () => {
     const operator = await operatorOf();
     const { stream, ends, received } = await attached(operator);

@@ -8,7 +8,10 @@ const term = { number: 1, queueId: 100, primary, primarySince: 1, backup: undefi
 const report = { term, replica: undefined, isCurrent: false };
 const request = { after: term, primary, backup: undefined };
 
-function say(rig: ControlEngineRig, status: { request?: typeof request } = {}): void {
+function say(
+  rig: ControlEngineRig,
+  status: { request?: typeof request; report?: typeof report } = {},
+): void {
   rig.handle({ type: "queueStatus", demand: "mails", status: { report, ...status } });
 }
 
@@ -28,6 +31,16 @@ test("a queue status is sent at once, and those that follow closely share one me
   expect(requests(rig)).toEqual([false, true]);
   rig.elapse(5_000);
   expect(requests(rig)).toHaveLength(2);
+});
+
+test("every message has a term request until it is answered, or the pod stops repeating it", () => {
+  const rig = new ControlEngineRig().running({ resources });
+  const later = { report: { ...report, term: { ...term, number: 2 } } };
+  for (const status of [{ request }, {}, {}, { request }, later]) {
+    say(rig, status);
+    rig.elapse(600);
+  }
+  expect(requests(rig)).toEqual([true, true, false, true, false]);
 });
 
 test("a new stream resends the report, but not a term request made while disconnected", () => {
