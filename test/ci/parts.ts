@@ -65,7 +65,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   postgres: [
     "npm run torture -- postgres",
     "npm run torture -- postgres --kills 20 --without-fence | grep 'its result was stored'",
-    "npm run torture -- postgres --kills 4 --with-broken-keys" +
+    "npm run torture -- postgres --kills 8 --with-broken-keys" +
       " | grep -cE 'wrong: (newest-runs|keep|one-lease),' | grep -x 3",
     "POSTGRES_PROGRAMS=$NEWEST_POSTGRES/bin npm run test:programs -- postgres/ scenarios/postgres",
   ],

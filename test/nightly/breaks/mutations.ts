@@ -74,6 +74,14 @@ export const mutations: readonly Mutation[] = [
     to: "const maxDelayMs = Infinity;",
   },
   {
+    name: "a-late-merge-replaces-the-retry",
+    checker: pgliteTest,
+    tests: "has added its next run",
+    file: `${sql}/unique-keys.sql`,
+    from: "r.running_id := last_item.id;",
+    to: "null;",
+  },
+  {
     name: "python-takes-seconds-of-age-for-ms",
     checker: "test/integration/scenarios/python-test-mode.test.ts",
     tests: "filters",

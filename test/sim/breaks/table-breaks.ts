@@ -37,7 +37,7 @@ export const tableBreaks: readonly SourceBreak[] = [
     checker: "newest-runs",
     file: `${folder}merges.ts`,
     from: "if (!keepsExisting) merge.requestId = id;",
-    to: "merge.requestId ??= keepsExisting ? undefined : id;",
+    to: "",
   },
   {
     name: "a-keep-finds-an-ended-item",
@@ -47,18 +47,18 @@ export const tableBreaks: readonly SourceBreak[] = [
     to: "return [...store.all()].find((it) => it.uniqueKey === add.uniqueKey)?.sequence;",
   },
   {
-    name: "a-grant-frees-the-unique-key",
+    name: "an-insert-forgets-the-unique-key",
     checker: "one-lease",
-    file: "sidecar/work/items/unique-keys.ts",
-    from: "uniqueKey)?.[0];",
-    to: 'uniqueKey)?.find((it) => it.state !== "leased");',
+    file: "test/sim/table/table-model.ts",
+    from: 'row.state = "unmerged";',
+    to: "Object.assign(row, { uniqueKey: undefined });",
   },
   {
-    name: "the-rows-of-a-key-leave-apart",
+    name: "a-grant-supersedes-no-dead-item",
     checker: "newest-last",
-    file: `${folder}loaded-rows.ts`,
-    from: "entry.key === undefined ? [entry] : this.#ofKey(entry)",
-    to: "[entry]",
+    file: "sidecar/work/items/unique-keys.ts",
+    from: "dead.isSuperseded = true;",
+    to: "",
   },
 ];
 
