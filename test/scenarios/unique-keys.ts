@@ -87,7 +87,6 @@ uniqueKeys.scenario(
     const add = () => queue.add({}, later);
     const [id, second] = [await add(), await add(), await add()];
     expect(await queue.counts()).toEqual({ delayed: 1 });
-    expect(await queue.ids({ ids: [second] })).toEqual([id]);
     await queue.cancel(second);
     expect(await queue.ids()).toEqual([id]);
     expect(await queue.result(id)).toEqual({ system: "CANCELLED" });
@@ -201,6 +200,7 @@ uniqueKeys.scenario(
     const [id, merged] = [await queue.addInSql({}, later), await queue.addInSql({}, later)];
     await queue.wait(3_000);
     expect(await queue.lookup(merged)).toMatchObject({ id });
+    expect(await queue.ids({ ids: [merged] })).toEqual([id]);
     await queue.cancel(merged);
     const rows =
       "select from spillway.items i join spillway.demands d on d.id = demand where name = $1";
