@@ -2,8 +2,25 @@ import { expect } from "vitest";
 import type { Demand, ItemFilter, WorkItemOptions } from "../../../clients/typescript/index.ts";
 import type { ItemState } from "../../../sidecar/work/core/item.ts";
 import type { Json } from "../../support/manifests.ts";
+import type { Difference } from "../differences.ts";
 import type { Driver, DriverEvent, Ending, Task } from "./driver.ts";
-import type { Feature } from "./scenario.ts";
+
+/**
+ * Something that not every target has. Besides those of differences.ts, there are:
+ * - `clock`: time passes only while the scenario waits, so it can assert that a time has not come.
+ * - `settling`: the primary has all earlier adds after 200 ms. A real server may be late.
+ * - `sql` and `restart`: the methods of `Queue`.
+ * - `steps`, `handler`, and `reads by ids` in a list or a count: plain HTTP has none of them.
+ */
+export type Feature =
+  | Difference
+  | "clock"
+  | "settling"
+  | "sql"
+  | "restart"
+  | "steps"
+  | "handler"
+  | "reads by ids";
 
 /** The client, the store and the clock of one scenario. */
 export interface Fixture {

@@ -1,24 +1,6 @@
 import type { Json } from "../../support/manifests.ts";
-import type { Difference } from "../differences.ts";
 import type { DriverEvent, DriverSetup } from "./driver.ts";
-import { type Fixture, Queue } from "./queue.ts";
-
-/**
- * Something that not every target has. Besides those of differences.ts, there are:
- * - `clock`: time passes only while the scenario waits, so it can assert that a time has not come.
- * - `settling`: the primary has all earlier adds after 200 ms. A real server may be late.
- * - `sql` and `restart`: the methods of `Queue`.
- * - `steps`, `handler`, and `reads by ids` in a list or a count: plain HTTP has none of them.
- */
-export type Feature =
-  | Difference
-  | "clock"
-  | "settling"
-  | "sql"
-  | "restart"
-  | "steps"
-  | "handler"
-  | "reads by ids";
+import { type Feature, type Fixture, Queue } from "./queue.ts";
 
 export interface Plan {
   /** The scenario runs on each target that has all of these. */
