@@ -1,4 +1,5 @@
 /** Finds the new pods that must stay unready. `reconcile/demand/rollout.ts` has the rules. */
+import type { QueueReport, Report } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { isMemberOf } from "../../../sidecar/terms/members.ts";
 import type { Hold } from "../../control/index.ts";
 import type { EventRecorder } from "../../kubernetes/index.ts";
@@ -41,9 +42,9 @@ type Siblings = ReachInput["siblings"];
 type DemandWait = Wait & { readonly demand: CachedDemand };
 
 /** A hold depends on terms, reports and other pods, and is mostly short. So it is polled. */
-const pollMs = 200;
-/** The period after `explainAfterMs`. */
-const slowPollMs = 1_000;
+const pollMs = { min: 200, max: 5_000 } as const;
+/** The period is this share of the hold's age, because a stalled rollout may hold many pods. */
+const pollShare = 1 / 20;
 
 /** An ordinary copy takes less time, and needs no event. */
 const explainAfterMs = 5_000;
@@ -65,6 +66,8 @@ export class RolloutHolds {
   readonly #components: RolloutHoldsComponents;
   /** By the uid of the pod. */
   readonly #holds = new Map<string, HeldPod>();
+  /** A review looks up each Demand in the report of each producer. */
+  readonly #indexes = new WeakMap<Report, ReadonlyMap<string | undefined, QueueReport>>();
 
   constructor(components: RolloutHoldsComponents) {
     this.#components = components;
@@ -79,7 +82,8 @@ export class RolloutHolds {
   reviewAfterMs(podUid: string): number {
     const { sinceMs = Infinity } = this.#holds.get(podUid) ?? {};
     if (sinceMs === Infinity) return Infinity;
-    return this.#components.cluster.nowMs() - sinceMs < explainAfterMs ? pollMs : slowPollMs;
+    const ageMs = this.#components.cluster.nowMs() - sinceMs;
+    return Math.min(Math.max(pollMs.min, Math.round(ageMs * pollShare)), pollMs.max);
   }
 
   /** Decides whether the pod must stay unready, and explains a long wait with an event. */
@@ -244,7 +248,12 @@ export class RolloutHolds {
 
   #reportOf(nodeId: string, { metadata }: CachedDemand) {
     const state = this.#isHeard(nodeId) ? this.#components.sidecars.stateOf(nodeId) : undefined;
-    return state?.report?.demands.find(({ resource }) => resource?.uid === metadata.uid);
+    const report = state?.report;
+    if (report === undefined) return undefined;
+    if (!this.#indexes.has(report)) {
+      this.#indexes.set(report, new Map(report.demands.map((it) => [it.resource?.uid, it])));
+    }
+    return this.#indexes.get(report)?.get(metadata.uid);
   }
 
   #withState(cached: CachedPod): PodState {

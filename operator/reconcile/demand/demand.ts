@@ -114,7 +114,8 @@ function redundantOf({ redundant }: ReplicatedQueue, { placement, dedicated }: O
   if (redundant?.status !== "True" || placement === undefined) return redundant;
   // Dedicated pods stop one at a time, whatever their grace period is.
   const tooLarge = dedicated === undefined ? backlogTooLarge(placement) : undefined;
-  return backupOnSameNode(placement) ?? tooLarge ?? redundant;
+  // It comes first, because only this reason has an alert.
+  return tooLarge ?? backupOnSameNode(placement) ?? redundant;
 }
 
 /** Names the pods that trust only a replaced CA, and what ends with them. */

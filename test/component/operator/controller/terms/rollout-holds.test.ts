@@ -26,13 +26,19 @@ afterEach(async () => {
 });
 
 /** @param name `WORKLOAD-REVISION-NUMBER`. By default, only the revision `old` is ready. */
-function putPod(name: string, { isReady = name.includes("old"), annotations = {} } = {}): void {
+function putPod(
+  name: string,
+  {
+    isReady = name.includes("old"),
+    ...more
+  }: { isReady?: boolean; annotations?: object; deletionTimestamp?: string } = {},
+): void {
   const [app = "", hash = ""] = name.split("-");
   const { metadata, status } = shopPod(name, { app, "pod-template-hash": hash });
   const ownerReferences = [{ kind: "ReplicaSet", name: `${app}-${hash}`, controller: true }];
   const conditions = [{ type: "Ready", status: isReady ? "True" : "False" }];
   const pod = {
-    metadata: { ...metadata, annotations, ownerReferences },
+    metadata: { ...metadata, ...more, ownerReferences },
     status: { ...status, conditions },
   };
   uids.set(name, rig.server.put(shopPaths.pods, pod).metadata.uid ?? "");
@@ -140,10 +146,12 @@ test("a ready pod that does not reach the queue makes its revision no serving on
   expect(await stateAfter(61_000, "web-new-2")).toBe("renewed");
 });
 
-test("no pod waits without a ready sibling", async () => {
+const unfitSiblings = [{ isReady: false }, { deletionTimestamp: "2027-01-01T00:00:00Z" }];
+
+test.each(unfitSiblings)("no pod waits without a ready sibling that stays: %j", async (sibling) => {
   await serve();
   await start("worker-new-1");
-  putPod("worker-old-1", { isReady: false });
+  putPod("worker-old-1", sibling);
   await start("worker-new-2");
   expect([holdOf("worker-new-1"), holdOf("worker-new-2")]).toEqual([undefined, undefined]);
 });
