@@ -35,6 +35,9 @@ const maxMessagesPerTick = 2;
 /** A larger fill takes turns with those of other Demands (fill-budget.ts). */
 const maxSmallFillBytes = 65_536;
 
+/** It exceeds the size of any queue, so that optional fills come last. */
+const optionalRank = 2 ** 40;
+
 /** The size of a record without its payloads and error strings. */
 const recordOverheadBytes = 200;
 /** The maximum UTF-8 size of one UTF-16 code unit. */
@@ -72,6 +75,8 @@ export class BackupStream implements Fill {
   readonly peer: Member;
   readonly number: number;
   phase: StreamPhase = { name: "filling" };
+  /** The queue has a backup that stays, and this pod would only be a better one. */
+  isOptional = false;
   /** The replica is the queue as it was after this tick. */
   confirmedTick = -1;
   /** As of the pod's last confirmation. */
@@ -128,7 +133,8 @@ export class BackupStream implements Fill {
 
   get rank(): number {
     if (!this.isLarge || this.#unfilled <= 0) return Infinity;
-    return this.isNeeded ? 0 : this.#unfilled * this.#recordBytes;
+    if (this.isNeeded) return 0;
+    return (this.isOptional ? optionalRank : 0) + this.#unfilled * this.#recordBytes;
   }
 
   /** Whether the pod may take over, so that only a new term lets the primary do without it. */

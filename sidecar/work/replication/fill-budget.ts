@@ -7,8 +7,8 @@
  *
  * **Turns.** A large fill begins with an empty message, which the receiver confirms or declines. So
  * a pod that is dead or full takes nothing of the budget. Each receiver then gets one fill at a
- * time: one that a queue waits for, or else the shortest. The others send only heartbeats. A small
- * fill needs no turn (backup-stream.ts).
+ * time: one that a queue waits for, or else the shortest. Moves of a working backup come last. The
+ * other fills send only heartbeats. A small fill needs no turn (backup-stream.ts).
  *
  * **Progress.** Any message may wait behind the fill of another Demand. So while a fill advances
  * between two pods, neither is silent for any Demand of the other.

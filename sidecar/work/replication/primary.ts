@@ -46,6 +46,8 @@ export class Primary {
   readonly #cooldownsUntilMs = new Map<NodeId, number>();
   #streams: BackupStream[] = [];
   #lastStream = 0;
+  /** When a fill was last abandoned because its receiver was silent. */
+  #unreachedAtMs = -Infinity;
   #term: Term;
   #tick = 0;
   #lastTickMs: number;
@@ -79,10 +81,10 @@ export class Primary {
     return { primarySince: this.#term.primarySince, tick: this.#tick };
   }
 
-  /** Since when a pod whose confirmation is needed has been silent, or Infinity. */
+  /** Since when a backup, or a pod that is being filled, has been silent, or Infinity. */
   get silentSinceMs(): number {
     let sinceMs = Infinity;
-    for (const it of this.#streams) if (it.isNeeded) sinceMs = Math.min(sinceMs, it.silentSinceMs);
+    for (const it of this.#streams) sinceMs = Math.min(sinceMs, it.silentSinceMs);
     return sinceMs;
   }
 
@@ -239,6 +241,7 @@ export class Primary {
         ? (this.#streams.find((it) => it !== first && isGood(it)) ?? this.#fillBetter(first, nowMs))
         : undefined;
     const good = better ?? first ?? this.#fillAnother(nowMs);
+    if (good !== undefined) good.isOptional = good === better;
     const releasesBackup = this.#hasWaitedInVain(good, nowMs) || isFinished;
     if (good?.phase.name === "complete") good.propose(this.#term.number);
     const needed = this.#streams.filter((it) => it.isNeeded);
@@ -268,9 +271,13 @@ export class Primary {
 
   #onSilence(stream: BackupStream, nowMs: number): void {
     const isPatient = stream.isLarge && nowMs - stream.silentSinceMs < largeFillPatienceMs;
-    // The pod was not proposed yet, so effects can stop waiting for it.
-    if (isPatient && !stream.isNeeded) stream.phase = { name: "filling" };
-    else this.#abandon(stream, nowMs);
+    if (isPatient && !stream.isNeeded) {
+      // The pod was not proposed yet, so effects can stop waiting for it.
+      stream.phase = { name: "filling" };
+      return;
+    }
+    if (!stream.isNeeded) this.#unreachedAtMs = nowMs;
+    this.#abandon(stream, nowMs);
   }
 
   /** A pod that may take over is given up only by a term, which its silence brings about. */
@@ -327,6 +334,7 @@ export class Primary {
     return moved ?? (best && isBetter(best) ? this.#fillAnother(nowMs, isBetter) : undefined);
   }
 
+  /** @param isWanted is given if the queue has a backup, and so need not try a doubtful pod. */
   #fillAnother(nowMs: number, isWanted?: (pod: Member) => boolean): BackupStream | undefined {
     for (const [nodeId, untilMs] of this.#cooldownsUntilMs) {
       if (untilMs <= nowMs) this.#cooldownsUntilMs.delete(nodeId);
@@ -334,7 +342,11 @@ export class Primary {
     const isFree = (pod: Member): boolean =>
       !this.#cooldownsUntilMs.has(pod.nodeId) &&
       !this.#streams.some(({ peer }) => isSameMember(peer, pod));
-    const best = this.#witnesses.spares.find((pod) => isFree(pod) && (isWanted?.(pod) ?? true));
+    const isReachable = (pod: Member): boolean =>
+      nowMs - this.#unreachedAtMs >= cooldownMs ||
+      this.#witnesses.hasHeard(pod, this.#unreachedAtMs - patience.primary.witnessedMs);
+    const pods = this.#witnesses.spares.filter((pod) => isFree(pod) && (isWanted?.(pod) ?? true));
+    const best = pods.find(isReachable) ?? (isWanted ? undefined : pods[0]);
     return best && this.#open(memberOf(best));
   }
 

@@ -23,7 +23,8 @@
  * backup on the primary's host is replaced in the same way once a pod runs on another host. These
  * steps and the switchover also spread the queues of many Demands over the pods (spread.ts).
  * The large fills of a sidecar take turns (fill-budget.ts). A fill is abandoned only if its
- * receiver stops, declines it, or makes no progress.
+ * receiver stops, declines it, or makes no progress. All new pods of a broken rollout may be
+ * unreachable, so after one silent receiver the primary prefers pods that answer its probes.
  *
  * **A change of role** converts every record, from the replica to a queue or back (replica.ts). On
  * a busy node that takes many seconds, so each tick converts one slice, and I/O runs between ticks.
@@ -361,7 +362,7 @@ export class QueuePod {
         this.#connectionChanged(input, nowMs);
         return;
       case "podMessage":
-        if (input.from.nodeId !== this.#components.self.nodeId) this.#witnesses.heardPod(nowMs);
+        this.#witnesses.heardPod(input.from, nowMs);
         this.#receive(input.from, input.message, nowMs);
         return;
       case "replicaWritten":
@@ -586,7 +587,7 @@ export class QueuePod {
       value.limit = chargeToMessage(memory.limit);
       value.others = chargeToMessage(memory.others);
       const isTooLarge = exceedsReserve(this.#replica.charge, memory, "all");
-      if (isTooLarge && this.#phase.name !== "backup") this.#replica.dropOld();
+      if (isTooLarge && hasRecords && this.#phase.name !== "backup") this.#replica.dropOld();
     }
     this.#filledUntilMs = nowMs + 2 * heartbeatMs;
     const kind = { case: "confirmed", value } as const;

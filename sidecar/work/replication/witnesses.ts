@@ -37,6 +37,8 @@ export class Witnesses {
   #living = 0;
   #isPodStarting = false;
   #heardAtMs = -Infinity;
+  /** When each listed pod last sent a message. */
+  readonly #podsHeardAtMs = new Map<NodeId, number>();
 
   constructor(self: NodeId) {
     this.#self = self;
@@ -69,10 +71,19 @@ export class Witnesses {
           this.drawbackOf(one) - this.drawbackOf(other) || other.startedAtMs - one.startedAtMs,
       );
     this.#living = pods.filter(({ state }) => state !== "ended").length;
+    for (const nodeId of this.#podsHeardAtMs.keys()) {
+      if (!this.#pods.has(nodeId)) this.#podsHeardAtMs.delete(nodeId);
+    }
   }
 
-  heardPod(nowMs: number): void {
+  heardPod({ nodeId }: Member, nowMs: number): void {
+    if (nodeId === this.#self) return;
     this.#heardAtMs = nowMs;
+    if (this.#pods.has(nodeId)) this.#podsHeardAtMs.set(nodeId, nowMs);
+  }
+
+  hasHeard({ nodeId }: Member, sinceMs: number): boolean {
+    return (this.#podsHeardAtMs.get(nodeId) ?? -Infinity) >= sinceMs;
   }
 
   /** A worker is a witness only if there is no third pod. */

@@ -329,8 +329,8 @@ export const replicationBreaks: readonly SourceBreak[] = [
     checker: "small-queue-waits",
     firstSeed: 25,
     file: `${folder}backup-stream.ts`,
-    from: "? 0 : this.#unfilled *",
-    to: "? 0 : -this.#unfilled *",
+    from: "+ this.#unfilled *",
+    to: "- this.#unfilled *",
   },
   {
     name: "next-fill-is-not-woken",

@@ -20,3 +20,9 @@ test("a slow receiver holds up no other, until the budget of the sidecar is used
   expect(other.onTurn).toHaveBeenCalledOnce();
   expect(slow.onTurn).not.toHaveBeenCalled();
 });
+
+test("of the fills to one pod, only that with the lowest rank may send", () => {
+  const [budget, fills] = [new FillBudget(), [3, 1, 2].map((rank) => fillTo("a", 0, rank))];
+  budget.set({ onTurn: vi.fn() }, fills);
+  expect(fills.map((it) => budget.maySend(it))).toEqual([false, true, false]);
+});

@@ -50,9 +50,14 @@ export class PodsRig {
   #held: [string, QueuePodInput][] = [];
   #lastNumber = 0;
 
-  constructor(over: PartialDemandOptions = {}, own: Partial<QueuePodComponents> = {}) {
+  /** @param later more pods, which count as ended until they are `set` to run. */
+  constructor(
+    over: PartialDemandOptions = {},
+    own: Partial<QueuePodComponents> = {},
+    later: readonly string[] = [],
+  ) {
     const options = queueOptions(over);
-    for (const [index, nodeId] of ["a", "b", "c"].entries()) {
+    for (const [index, nodeId] of ["a", "b", "c", ...later].entries()) {
       const self = { nodeId, incarnation: 1 };
       const shared = { self, tickets: new Tickets(self, new Uint8Array(16)).of("mails") };
       const random = new SeededRandom(index + 1);
@@ -75,7 +80,8 @@ export class PodsRig {
         createQueue,
       });
       const entry = { ...self, isEligible: true, startedAtMs: index, host: nodeId };
-      this.#pods.set(nodeId, { engine, entry: { ...entry, state: "running" } });
+      const state = later.includes(nodeId) ? "ended" : "running";
+      this.#pods.set(nodeId, { engine, entry: { ...entry, state } });
     }
     const primary = { nodeId: "a", incarnation: 1 };
     this.term = { number: 1, queueId, primary, primarySince: 1, backup: undefined };

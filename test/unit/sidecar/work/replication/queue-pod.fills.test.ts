@@ -74,3 +74,27 @@ test("a switchover that the authority grants late copies nothing back", () => {
   expect(rig.term.primary.nodeId).toBe("c");
   expect(recordsTo(rig, "a")).toEqual([]);
 });
+
+/** Twenty new pods run, which reach none of the old ones. */
+function brokenRollout(): PodsRig {
+  const broken = Array.from({ length: 20 }, (_, index) => `new-${index}`);
+  const rig = new PodsRig({}, {}, broken);
+  rig.isHeld = (from, to) => broken.includes(from) !== broken.includes(to);
+  rig.set("running", ...broken);
+  return rig;
+}
+
+test("however many new pods are unreachable, an old one has the queue after 4 s", () => {
+  const rig = brokenRollout();
+  rig.set("stopping", "a", "c");
+  rig.wait(4_000);
+  expect(rig.term.primary.nodeId).toBe("b");
+});
+
+test("unreachable pods that would be better backups do not prevent a switchover", () => {
+  const rig = brokenRollout();
+  for (const nodeId of ["b", "c"]) rig.place(nodeId, "a");
+  rig.set("stopping", "a");
+  rig.wait(4_000);
+  expect(rig.term.primary.nodeId).toBe("c");
+});
