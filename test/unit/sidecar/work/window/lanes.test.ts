@@ -10,7 +10,12 @@ const page = (prefix: string) => Array.from({ length: pageLanes }, (_, at) => `$
 function rows(key: string, count: number, bytes = 1): Row[] {
   const record = { ...blankRecord("", "ready"), request: new Uint8Array(bytes) };
   const row = { ticket: "", state: "ready", item: { record, ageMs: 0, sequence: 0 } } as const;
-  return Array.from({ length: count }, (_, id) => ({ ...row, ...lane(key, 20 + id), id }));
+  return Array.from({ length: count }, (_, id) => ({
+    ...row,
+    ...lane(key, 20 + id),
+    id,
+    uniqueKey: undefined,
+  }));
 }
 
 /** The lanes of priority 4 after a survey. `queue` is what the engine has. */
