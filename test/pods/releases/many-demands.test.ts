@@ -63,7 +63,8 @@ test("three releases with 30 Demands that fill 90 % of a sidecar lose nothing an
     deployment("does", {
       replicas: 2,
       run: ["wide-provider.ts", ...waiting],
-      env: { WORK_MS: "1000" },
+      // A worker that abandoned its item would keep its sidecar waiting for the lease.
+      env: { WORK_MS: "1000", END_MS: "5000" },
       cpuRequest: "100m",
     }),
   );
