@@ -225,3 +225,27 @@ uniqueKeys.scenario(
     }
   },
 );
+
+uniqueKeys.scenario("an add in SQL obeys either ifExists", { needs: ["sql"] }, async (queue) => {
+  const id = await queue.addInSql({ result: 1 }, later);
+  await queue.pause();
+  await queue.addInSql({ result: 2 }, { ...key, ifExists: "replace" });
+  const kept = await queue.addInSql({ result: 3 }, keep);
+  expect(await queue.lookup(kept)).toMatchObject({ id, state: "ready" });
+  await queue.resume();
+  expect(await queue.result(id)).toEqual({ result: 2 });
+});
+
+uniqueKeys.scenario(
+  "the cancellation of a ready job covers the add that SQL has just committed",
+  { needs: ["sql"] },
+  async (queue) => {
+    await queue.pause();
+    const id = await queue.addInSql({}, key);
+    // The job enters the window in this time.
+    await queue.wait(500);
+    await queue.addInSql({}, key);
+    await queue.cancel(id);
+    expect(await queue.counts()).toEqual({ cancelled: 1 });
+  },
+);

@@ -1,0 +1,20 @@
+"""The statement of `add_in_transaction`. test/integration/postgres runs it on a server."""
+
+from typing import Literal
+from unittest.mock import MagicMock
+
+import pytest
+
+import spillway
+
+
+@pytest.mark.parametrize(("given", "sent"), [("keep", "keep"), ("replace", None)])
+def test_a_unique_key_reaches_the_database_with_its_options(
+    given: Literal["keep", "replace"], sent: str | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SPILLWAY_SOCKET", "/nowhere")
+    connection = MagicMock(["cursor"])
+    mails = spillway.Demand("mails")
+    mails.add_in_transaction(connection, "a", unique_key="u", if_exists=given, delay_seconds=2)
+    _, parameters = connection.cursor().__enter__().execute.call_args.args
+    assert parameters[-3:] == ["u", sent, 2_000]
