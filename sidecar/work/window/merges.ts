@@ -22,7 +22,8 @@
  *   loads it again. The write that ends the first item frees it.
  * - One write has a merge and its effect on the item. If that is lost, the add is still unmerged,
  *   and the next primary decides again.
- * - Whatever reads the items of a key also merges its adds. So a call sees the adds before it.
+ * - Whatever reads the items of a key also merges its adds, as far as the statement has room. A
+ *   call by an id waits for the adds up to that id, and a search waits for all adds before it.
  */
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { LoadCause, LoadedRows } from "./loaded-rows.ts";
