@@ -41,6 +41,12 @@ for (const add of ["add", "addInSql"] as const) {
     expect(await queue.seen("started", past)).toMatchObject({ scheduledAt });
   });
 
+  options.scenario(`${add}: a malformed trace context fails no add`, plan, async (queue) => {
+    for (const traceparent of ["", "0".repeat(300)]) {
+      expect(await queue.result(await queue[add]({}, { traceparent }))).toEqual({ result: null });
+    }
+  });
+
   options.scenario(`${add}: an item has its own number of attempts`, plan, async (queue) => {
     const id = await queue[add]({ failures: 2 }, { maxAttempts: 2 });
     expect(await queue.result(id)).toMatchObject({ error: { code: "NOT_YET" } });

@@ -152,7 +152,7 @@ rule("no function is public, and one with its owner's rights has a path", async 
 });
 
 rule("spillway.add refuses what a client would not even send", async (table, queue) => {
-  const keys = ["fairness_key", "ordering_key", "idempotency_key", "traceparent"];
+  const keys = ["fairness_key", "ordering_key", "idempotency_key"];
   const invalid = [
     ...keys.flatMap((key) => ["''", "repeat('k', 257)", "chr(127)"].map((it) => `${key} => ${it}`)),
     ...["''", "'send mail'", "repeat('k', 65)"].map((it) => `kind => ${it}`),

@@ -133,7 +133,7 @@ begin
   end if;
   perform spillway.check_key(k.name, k.key) from (values
     ('fairness_key', fairness_key), ('ordering_key', ordering_key), ('unique_key', unique_key),
-    ('idempotency_key', idempotency_key), ('traceparent', traceparent)) k (name, key)
+    ('idempotency_key', idempotency_key)) k (name, key)
   where k.key is not null;
   item.demand := target.id;
   item.priority := coalesce(priority, 4);
@@ -145,6 +145,8 @@ begin
   item.unique_key := unique_key;
   item.keeps_existing := if_exists = 'keep';
   item.kind := kind;
+  -- Tracing never fails an add. The sidecar of the worker checks the rest of the format.
+  if traceparent collate "C" !~ '^[!-~]{1,128}$' then traceparent := null; end if;
   item.options := nullif(jsonb_strip_nulls(
     jsonb_build_object('traceparent', traceparent, 'maxAttempts', max_attempts)), '{}');
   if idempotency_key is not null then item.digest := encode(sha256(item.request), 'base64'); end if;
