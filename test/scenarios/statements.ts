@@ -46,18 +46,18 @@ rule("only the first owner of a Demand changes its default deadline", async (tab
 });
 
 timedRule(
-  "a term lasts 5 s from its renewal, and a rival takes it after its own wait",
+  "a term lasts 5 s from its renewal, and a rival may take it afterwards",
   async (table) => {
     const term = await table.claim();
     await table.update("terms", `expires_at = ${ago("1 s")}`);
     const renewed = { term, node: "a", incarnation: 1, remainingMs: expect.closeTo(5_000, -2) };
-    expect(await table.call("claim", "a", 1, term, 0)).toEqual(renewed);
-    expect(await table.call("claim", "b", 2, 0, 0)).toEqual(renewed);
+    expect(await table.call("claim", "a", 1, term, true)).toEqual(renewed);
+    expect(await table.call("claim", "b", 2, 0, true)).toEqual(renewed);
     await table.update("terms", `expires_at = ${ago("1 s")}`);
-    expect(await table.call("claim", "b", 2, 0, 2_000)).toMatchObject({ term, node: "a" });
-    const next = await table.call("claim", "b", 2, 0, 500);
+    expect(await table.call("claim", "b", 2, 0, false)).toMatchObject({ term, node: "a" });
+    const next = await table.call("claim", "b", 2, 0, true);
     expect([next.node, next.term > term]).toEqual(["b", true]);
-    expect(await table.call("claim", "a", 1, term, 0)).toMatchObject({
+    expect(await table.call("claim", "a", 1, term, true)).toMatchObject({
       node: "b",
       term: next.term,
     });
@@ -66,7 +66,7 @@ timedRule(
 
 timedRule("a node takes its own term at once, but not that of its successor", async (table) => {
   const terms = [];
-  for (const it of [1, 1, 2, 1]) terms.push((await table.call("claim", "a", it, 0, 0)).term);
+  for (const it of [1, 1, 2, 1]) terms.push((await table.call("claim", "a", it, 0, true)).term);
   expect([terms[1] > terms[0], terms[2] > terms[1], terms[3]]).toEqual([true, true, terms[2]]);
 });
 
@@ -84,39 +84,39 @@ timedRule(
 timedRule("only the holder of a term can resign it", async (table) => {
   const term = await table.claim();
   await table.call("resign", 1);
-  expect(await table.call("claim", "b", 1, 0, 0)).toMatchObject({ node: "a" });
+  expect(await table.call("claim", "b", 1, 0, true)).toMatchObject({ node: "a" });
   await table.call("resign", term);
-  expect(await table.call("claim", "b", 1, 0, 0)).toMatchObject({ node: "b" });
+  expect(await table.call("claim", "b", 1, 0, true)).toMatchObject({ node: "b" });
 });
 
 rule("a statement is refused in an old term, and after a restart of the server", async (table) => {
   const term = await table.claim();
-  for (let count = 0; count < 2; count++) await table.add("ordering_key => 'account'");
+  const id = await table.add("ordering_key => 'account'");
   const codesIn = async (held: number) => [
     await refusalOf(table.call("start", held, 0)),
-    await refusalOf(table.call("load", held, [4], [""], [0], [9], [], 99)),
+    await refusalOf(table.call("block", held, [id])),
     await refusalOf(table.call("write", held, [], ...Array(12), null)),
     await refusalOf(table.call("write", held, [], ...Array(12), "{}")),
   ];
   expect(await codesIn(1)).toEqual(Array(4).fill("SW001"));
   await table.update("terms", "server_start = 'epoch'");
   expect(await codesIn(term)).toEqual(Array(4).fill("SW001"));
-  expect(await table.call("claim", "a", 1, term, 0)).toMatchObject({ term: 0 });
+  expect(await table.call("claim", "a", 1, term, true)).toMatchObject({ term: 0 });
   expect(await codesIn(await table.claim())).toEqual(Array(4).fill(undefined));
 });
 
 rule("a statement that changes rows locks its term", async (table, queue) => {
   const id = await table.add("ordering_key => 'account'");
-  await table.add("ordering_key => 'account'");
   const calls: [string, ...unknown[]][] = [
-    ["start", 0],
-    ["load", [4], [""], [0], [9], [], 99],
+    ["block", [id]],
     ["write", [], ...Array(12), "{}"],
     ["write", [id], ["done"], ...Array(12)],
   ];
   for (const [name, ...values] of calls) {
-    await table.call(name, await table.claim(), ...values);
-    // A row has its last locker in `xmax`.
+    const term = await table.claim();
+    // A row has its last locker in `xmax`, and a new version has none.
+    await table.update("terms", "term = term");
+    await table.call(name, term, ...values);
     const text = "select from spillway.terms where demand = $1 and xmax <> 0";
     expect(await queue.sql(text, table.id), name).toHaveLength(1);
   }
@@ -128,7 +128,7 @@ rule(
     const calls = [
       `fence(${table.id}, ${await table.claim()}, true)`,
       `register('${table.name}', 'shop', null)`,
-      `claim(${table.id}, 'a', 1, 0, 0)`,
+      `claim(${table.id}, 'a', 1, 0, true)`,
       `add_all(${table.id}, '[]', '', false)`,
       `call_batch(${table.id}, 'send', true, null, null, null, null, null)`,
       `cancel_batch(${table.id}, 'send')`,
@@ -218,7 +218,7 @@ rule("a load reads the first unknown rows of its lane, within its bytes", async 
   const [known, second, third] = [await table.add(), await table.add(), await table.add()];
   await table.add();
   const first = await table.add("", `ready_at = ${ago("1 hour")}`);
-  const load = (maxBytes: number) => table.rows("load", 0, [4], [""], [0], [3], [known], maxBytes);
+  const load = (maxBytes: number) => table.rows("load", [4], [""], [0], [3], [known], maxBytes);
   expect(idsOf(await load(4))).toEqual([first, second, third]);
   expect((await load(4)).map((it) => it.has_item)).toEqual([true, true, false]);
   expect((await load(0)).map((it) => it.request !== null)).toEqual([true, false, false]);
@@ -228,9 +228,11 @@ rule(
   "a load blocks the rest of an ordering key, and an end frees one row",
   async (table, queue) => {
     const [term, add] = [await table.claim(), () => table.add("ordering_key => 'account'")];
-    const [first, , third] = [await add(), await add(), await add()];
+    const [first, second, third] = [await add(), await add(), await add()];
     await table.add("ordering_key => 'other'");
-    await table.call("load", term, [4], [""], [0], [2], [], 99);
+    const loaded = await table.rows("load", [4], [""], [0], [2], [], 99);
+    expect(loaded.map(({ state }) => state)).toEqual(["ready", "blocked"]);
+    await table.call("block", term, [second]);
     expect(await table.column("items", "state")).toEqual(["ready", "blocked", "blocked", "ready"]);
     const before = "select spillway.row_before(it)::int as id from unnest($1::bigint[]) it";
     expect(idsOf(await queue.sql(before, [first, third]))).toEqual([null, first]);
@@ -239,6 +241,16 @@ rule(
     expect(await table.column("items", "state")).toEqual(["done", "ready", "blocked", "ready"]);
   },
 );
+
+rule("a write frees all next rows, but its response stays small", async (table, queue) => {
+  const add = "spillway.add($1, '{}', ordering_key => 'k' || n % 70, fairness_key => 'f' || n)";
+  await queue.sql(`select ${add} from generate_series(1, 140) n`, table.name);
+  const [term, ids] = [await table.claim(), await table.column("items", "id")];
+  await table.call("block", term, ids.slice(70));
+  const ends = [ids.slice(0, 70), Array(70).fill("done")];
+  expect((await table.call("write", term, ...ends, ...Array(12))).freed).toHaveLength(64);
+  expect(await table.column("items", "state")).not.toContain("blocked");
+});
 
 rule(
   "a survey goes round the lanes, and names the waiting rows that are overdue",

@@ -52,6 +52,8 @@ export interface DemandHostEvents {
   primaryChanged(): void;
   /** The terms of all replicated queues of the node. */
   terms(): readonly Term[];
+  /** The stores of all Demands of the node. */
+  stores(): readonly Store[];
   /** The charges of all Demands of the node. */
   readonly ledger: MemoryLedger;
 }
@@ -398,6 +400,7 @@ export class DemandHost implements ChannelHandler {
       queue: () => this.queue,
       createQueue: (queueId, parts) => this.#createQueue(queueId, parts),
       terms: () => this.#events.terms(),
+      stores: () => this.#events.stores(),
       later: (input) => this.#pump.later(input),
       handle: (input) => this.#pump.handle(input),
       bulk: (bulk) =>

@@ -331,6 +331,7 @@ export class Demands {
       providersChanged: onChange,
       itemEnded: (ticket, viewOf) => waiters.wake(ticket, viewOf),
       terms: () => [...this.#hosts.values()].flatMap((it) => (it.isReplicated && it.term) || []),
+      stores: () => [...this.#hosts.values()].map(({ store }) => store),
       itemsMissing: () => waiters.wakeAll(),
       primaryChanged: () => {
         primaryChanged(demand.name);

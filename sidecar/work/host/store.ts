@@ -108,6 +108,8 @@ export interface StoreHost {
   createQueue(queueId: number, parts: QueueParts): DemandQueue;
   /** The terms of all replicated queues of the node. */
   terms(): readonly Term[];
+  /** The stores of all Demands of the node. */
+  stores(): readonly Store[];
   /** This method and the next are those of `BatchPump`. */
   later(input: PodInput): void;
   handle(input: PodInput): void;

@@ -98,7 +98,12 @@ export class TableStore implements Store, Rows {
       random,
       options,
       tickets: tickets.of(name),
-      ownTerms: () => parts.terms().filter((it) => it.primary.nodeId === self.nodeId).length,
+      memory: () => parts.ledger.memoryFor(name),
+      others: () => {
+        const all = parts.stores().filter((it) => it !== this && it instanceof TableStore);
+        const terms = all.filter(({ pod }) => pod.queue !== undefined).length;
+        return { demands: all.length, terms };
+      },
       createQueue: (queueId, scheduledTicket) => {
         // These tickets only name holds and schedules, so their key need not be secret.
         const own = new Tickets(self, new Uint8Array(16), name);

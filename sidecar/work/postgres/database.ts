@@ -56,16 +56,11 @@ export class Database {
     this.upkeep = new Connection(files, timers, upkeepTimeoutMs, moveAll);
     this.claims = new Batches(
       this.rows,
-      `select spillway.claim(id, node, incarnation, term, "waitMs") as result
+      `select pg_catalog.jsonb_agg(spillway.claim(id, node, incarnation, term, "mayTake")) as results
         from pg_catalog.jsonb_to_recordset($1)
-          as c (id int, node pg_catalog.text, incarnation bigint, term bigint, "waitMs" float)`,
+          as c (id int, node pg_catalog.text, incarnation bigint, term bigint, "mayTake" boolean)`,
     );
-    this.surveys = new Batches(
-      this.#polls,
-      `select spillway.survey(id, cursors, "maxLanes", "unservedKinds", probes) as result
-        from pg_catalog.jsonb_to_recordset($1) as s (id int, cursors pg_catalog.jsonb,
-          "maxLanes" int, "unservedKinds" pg_catalog.text[], probes int)`,
-    );
+    this.surveys = new Batches(this.#polls, "call spillway.survey_all($1, null)");
   }
 
   /**
@@ -124,7 +119,10 @@ function serverProblem({ release, encoding, isolation, version }: Server): strin
   return `has version ${version} of the schema, and this sidecar needs ${schemaVersion}. ${remedy}`;
 }
 
-/** Runs the same function for all Demands that ask for it in one tick, in one statement. */
+/**
+ * Runs the same function for several Demands in one statement. Calls join it until it is sent, so a
+ * busy connection never has one statement for each Demand waiting.
+ */
 class Batches<Result> {
   readonly #connection: Connection;
   readonly #text: string;
@@ -135,7 +133,7 @@ class Batches<Result> {
       }
     | undefined;
 
-  /** @param text takes the calls as JSON, and returns a `result` for each. */
+  /** @param text takes the calls as JSON, and returns `results`, with one for each. */
   constructor(connection: Connection, text: string) {
     this.#connection = connection;
     this.#text = text;
@@ -150,12 +148,17 @@ class Batches<Result> {
   }
 
   async #run(calls: { readonly id: number }[]): Promise<Map<object, Result | undefined>> {
-    this.#next = undefined;
-    // Pods that lock terms in the same order cannot deadlock.
-    calls.sort((one, other) => one.id - other.id);
-    const rows = await this.#connection.query<{ result: Result }>(this.#text, [
-      JSON.stringify(calls),
-    ]);
-    return new Map(calls.map((call, index) => [call, rows[index]?.result]));
+    const close = (): void => {
+      if (this.#next?.calls === calls) this.#next = undefined;
+    };
+    // The driver calls this when it sends the statement.
+    const toPostgres = (): string => {
+      close();
+      return JSON.stringify(calls);
+    };
+    const [row] = await this.#connection
+      .query<{ results: Result[] }>(this.#text, [{ toPostgres }])
+      .finally(close);
+    return new Map(calls.map((call, index) => [call, row?.results[index]]));
   }
 }

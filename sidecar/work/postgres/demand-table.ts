@@ -32,6 +32,9 @@ const maxReadAdds = 2_000;
 /** A statement that still fails does so again within this time. */
 const problemShownMs = 15_000;
 
+/** These take about 3 s. A rival that takes the term locks it for a much shorter time. */
+const maxLockedClaims = 30;
+
 /** The id of a spare row, and its secret in hex. */
 type Spare = readonly [number, string];
 
@@ -66,6 +69,8 @@ export class DemandTable {
   /** The error of each kind of statement whose last run has failed. */
   readonly #errors = new Map<StatementName, { readonly message: string; readonly atMs: number }>();
   #loggedProblem: string | undefined;
+  /** This many claims in a row could not take the term, although it had expired. */
+  #lockedClaims = 0;
 
   constructor(name: string, components: DemandTableComponents) {
     this.name = name;
@@ -77,7 +82,12 @@ export class DemandTable {
   /** Why this pod cannot use the database, as a sentence. */
   get problem(): string | undefined {
     const sinceMs = this.#components.clock.nowMs() - problemShownMs;
-    return [...this.#errors.values()].find(({ atMs }) => atMs > sinceMs)?.message;
+    const error = [...this.#errors.values()].find(({ atMs }) => atMs > sinceMs);
+    if (error !== undefined || this.#lockedClaims < maxLockedClaims) return error?.message;
+    return (
+      `The database ${this.database.rows.place} has a transaction that locks the Demand's row in ` +
+      "spillway.terms. Find it in pg_stat_activity, and end it."
+    );
   }
 
   /**
@@ -134,7 +144,9 @@ export class DemandTable {
         lanes.map((lane) => lane[column]),
       );
       const known = `{${knownIds.join(",")}}`;
-      const rows = await this.#rows("load", [id, term, ...columns, known, maxBytes]);
+      const rows = await this.#rows("load", [id, ...columns, known, maxBytes]);
+      const behind = rows.filter(({ state }) => state === "blocked").map((row) => row.id);
+      if (behind.length > 0) await this.#value("block", [id, term, behind]);
       return this.#withKeyRows(id, rows, { adds: maxReadAdds, bytes: maxBytes });
     },
     fetch: async ({ ids, watchedIds, addIds, maxBytes }, { id }) => {
@@ -155,9 +167,11 @@ export class DemandTable {
     },
   };
 
-  async #claim({ term, waitMs }: Statement<"claim">, { id, queueId }: Registration) {
+  async #claim({ term, mayTake }: Statement<"claim">, { id, queueId }: Registration) {
     const { nodeId: node, incarnation } = this.#components.self;
-    const row = await this.database.claims.call({ id, node, incarnation, term, waitMs });
+    const row = await this.database.claims.call({ id, node, incarnation, term, mayTake });
+    const isLocked = mayTake && (row?.remainingMs ?? 0) < 0;
+    this.#lockedClaims = isLocked ? this.#lockedClaims + 1 : 0;
     // The Demand was dropped. Registering it again begins another queue.
     if (!row) this.forgetRegistration();
     if (!row || row.term === 0) return { term: undefined, remainingMs: 0 };

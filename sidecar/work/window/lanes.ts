@@ -41,13 +41,16 @@ class Level {
 /** The lanes that the surveys have found. */
 export class Lanes {
   readonly #view: View;
+  readonly #maxItems: () => number;
   readonly #levels = new Map(priorities.map((it) => [it, new Level(it)]));
   /** The mean size of a request in the last load. */
   #itemBytes = 0;
   #loads = 0;
 
-  constructor(view: View) {
+  /** @param maxItems the number of items for which the window has room. */
+  constructor(view: View, maxItems = () => Infinity) {
     this.#view = view;
+    this.#maxItems = maxItems;
   }
 
   /** Whether a priority with many lanes has room for their next page. */
@@ -149,7 +152,8 @@ export class Lanes {
   }
 
   #share(lanes: number, maxBytes: number): number {
-    const items = Math.min(levelItems, maxBytes / 2 / Math.max(1, this.#itemBytes));
+    const fitting = Math.min(this.#maxItems(), maxBytes / Math.max(1, this.#itemBytes));
+    const items = Math.min(levelItems, fitting / 2);
     return Math.max(1, Math.floor(items / Math.max(1, lanes)));
   }
 

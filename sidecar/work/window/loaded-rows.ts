@@ -4,6 +4,7 @@ import { Item, type KnownItem } from "../core/item.ts";
 import { failureOf } from "../items/item-attempts.ts";
 import { messagePatternOf } from "../items/message-groups.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
+import type { Room } from "./room.ts";
 import {
   recentOutcomes,
   type Row,
@@ -180,11 +181,12 @@ export class LoadedRows {
    * @param maxAgeMs the table deletes outcomes after this time.
    * @returns whether a ready row has left, which a survey must find again.
    */
-  review(maxAgeMs: number, nowMs: number): boolean {
+  review(maxAgeMs: number, room: Room, nowMs: number): boolean {
     const oldMs = nowMs - Math.min(maxAgeMs, recentLimits.ageMs);
     for (const entry of this.#ended) {
       const fits =
-        this.#ended.size <= recentOutcomes && this.#queue.bytes.ended <= recentLimits.bytes;
+        this.#ended.size <= Math.min(recentOutcomes, room.items) &&
+        this.#queue.bytes.ended <= Math.min(recentLimits.bytes, room.bytes);
       if (fits && (entry.endedAtMs ?? 0) > oldMs) break;
       this.#ended.delete(entry);
       entry.endedAtMs = undefined;

@@ -2,8 +2,11 @@
 
 const poll = { busyMs: 100, idleMs: 1_000, idleAfterMs: 60_000 } as const;
 
-/** After a survey comes a rest that is this many times as long. */
-const restFactor = 4;
+/**
+ * After a survey comes a rest that is `factor` times as long. It has a limit, because a survey that
+ * has only waited for the database cannot be told from one that has kept it busy.
+ */
+const rest = { factor: 4, maxMs: 1_000 } as const;
 
 /** The next multiple of a period. The Demands of a pod meet at these, and share one statement. */
 export function nextMultipleMs(periodMs: number, nowMs: number): number {
@@ -39,7 +42,8 @@ export class Surveys {
   }
 
   ended(hasFoundRows: boolean, nowMs: number): void {
-    this.#restUntilMs = nowMs + restFactor * (nowMs - (this.#startedAtMs ?? nowMs));
+    const tookMs = nowMs - (this.#startedAtMs ?? nowMs);
+    this.#restUntilMs = nowMs + Math.min(rest.maxMs, rest.factor * tookMs);
     this.#startedAtMs = undefined;
     if (hasFoundRows) this.busy(nowMs);
     const isIdle = nowMs - this.#busyAtMs >= poll.idleAfterMs;

@@ -1,6 +1,6 @@
 /**
- * The statements that a pod runs on the table of one Demand, and their results. Each is one
- * transaction. ../postgres/sql/ has them for PostgreSQL, and test/sim/table/ has a model.
+ * The statements that a pod runs on the table of one Demand, and their results. Each makes its
+ * changes in one transaction. ../postgres/sql/ has them, and test/sim/table/ has a model.
  */
 import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Term } from "../../terms/queue-term.ts";
@@ -124,8 +124,11 @@ export interface StateChange {
 
 /** Those that have a `term` fail unless it is still the Demand's term, on the same server. */
 interface Requests {
-  /** Renews `term`. With 0, it takes the term if that expired `waitMs` ago, or is this pod's. */
-  claim: { readonly term: number; readonly waitMs: number };
+  /**
+   * Renews `term`. With 0, it takes the term if that is this pod's, or with `mayTake` if it has
+   * expired. A term that is locked is only read.
+   */
+  claim: { readonly term: number; readonly mayTake: boolean };
   /** Lets the term expire now. */
   resign: { readonly term: number };
   /** Reads what a new primary continues. */
@@ -178,7 +181,7 @@ interface Results {
   };
   load: ReadRows;
   fetch: ReadRows;
-  /** `spareRows` has one for each new row. */
+  /** `spareRows` has one for each new row. `freed` may lack some lanes, which a survey finds. */
   write: { readonly freed: readonly Lane[]; readonly spareRows: readonly RowName[] };
   /** `addIds` are the oldest unmerged adds. `hasMoreDue`: more of them or of due rows are left. */
   survey: {

@@ -73,7 +73,7 @@ export class Visits {
   }
 
   /** @returns undefined if no row is needed. */
-  plan(maxBytes: number, size: StatementSize): Statement<"fetch"> | undefined {
+  plan(maxBytes: () => number, size: StatementSize): Statement<"fetch"> | undefined {
     const maxRows = size.of(maxFetchedRows);
     const addIds = this.#addIds.slice(0, maxRows);
     const surveyed = this.#overdueIds.length + addIds.length;
@@ -105,7 +105,7 @@ export class Visits {
       ids: [...new Set(ids)].filter(isAbsent),
       watchedIds: watchedIds.filter(isAbsent),
     };
-    return { name: "fetch", ...absent, addIds, maxBytes: size.of(maxBytes) };
+    return { name: "fetch", ...absent, addIds, maxBytes: size.of(maxBytes()) };
   }
 
   /** Call it when the rows of the result have been loaded. */

@@ -2,16 +2,20 @@
  * What each pod of a Demand runs if its queue is a table. window.ts explains the queue.
  *
  * Each pod *claims* the term every second. For the primary that is a renewal. The others learn the
- * term from it, and take it once it has expired. A pod that has several terms already, or is
- * stopping, waits a little longer, so that others come first. A pod that drains commits its last
- * changes and resigns. Its channels then close, at which the others claim at once.
+ * term from it, and take it once it has expired. A pod that drains commits its last changes and
+ * resigns. Its channels then close, at which the others claim at once.
+ *
+ * **Terms spread** because a pod with several Demands waits before it takes one. One half of the
+ * wait grows with its share of their terms. The other is random, because many terms expire at once.
+ * The wait counts from when the pod could first have taken the term, or else the first pod after an
+ * outage would take them all. A pod that is stopping waits longest. No running term is moved.
  *
  * Pods send each other only the tickets whose outcomes they await (../replication/forwarder.ts).
  * Such a message also makes the primary survey the table, so a sidecar sends one after its adds.
  */
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { isSameMember, type Member, type PodReport, type Term } from "../../terms/queue-term.ts";
-import { type Charge, noCharge } from "../core/memory-charge.ts";
+import { type Charge, noCharge, type PodMemory } from "../core/memory-charge.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import {
   Forwarder,
@@ -22,6 +26,7 @@ import {
   type QueuePodEffect,
   type QueuePodInput,
 } from "../replication/index.ts";
+import { leastRoom, roomIn } from "./room.ts";
 import { StatementSize } from "./statement-size.ts";
 import { nextMultipleMs } from "./surveys.ts";
 import type { EndedStatement, Statement } from "./table.ts";
@@ -29,9 +34,10 @@ import type { Visited } from "./visits.ts";
 import { Window } from "./window.ts";
 
 const claimPeriodMs = 1_000;
+const minClaimGapMs = 100;
 
-/** How long after its expiry a pod takes a term. */
-const claimWait = { perTermMs: 100, maxMs: 500, stoppingMs: 2_000 } as const;
+/** The longest wait before a pod takes a free term. */
+const claimWait = { perDemandMs: 100, maxMs: 1_500, stoppingMs: 2_000 } as const;
 
 /** A primary whose statement has taken this long responds to no calls. */
 const stalledMs = 3_000;
@@ -55,8 +61,9 @@ export type TableEffect = Visited | { readonly type: "statement"; readonly state
 
 export interface WindowPodComponents extends ForwarderComponents {
   readonly self: Member;
-  /** The number of other Demands whose primary this pod is. */
-  readonly ownTerms: () => number;
+  /** The number of the pod's other Demands in tables, and of those whose primary it is. */
+  readonly others: () => { readonly demands: number; readonly terms: number };
+  readonly memory: () => PodMemory | undefined;
   /** Makes an empty queue with `windowOptions`, and with sequences that no term has used. */
   readonly createQueue: (queueId: number, scheduledTicket: () => string | undefined) => DemandQueue;
 }
@@ -80,8 +87,13 @@ export class WindowPod {
   /** The running claim or resignation. */
   #claim: Statement | undefined;
   #claimAtMs = 0;
+  /** When the term expires, or was first seen to have expired. Infinity if that is unknown. */
+  #freeAtMs = Infinity;
+  /** The random part of the wait, from 0 to 1. */
+  readonly #jitter: number;
   /** Other pods may learn of this pod's term before it does. */
   #early: Extract<QueuePodInput, { readonly type: "podMessage" }>[] = [];
+  #isShortOfMemory = false;
   #isStopping = false;
   #isDraining = false;
   #isRemoved = false;
@@ -89,6 +101,7 @@ export class WindowPod {
   constructor(components: WindowPodComponents) {
     const { self } = components;
     this.#components = components;
+    this.#jitter = components.random.next();
     this.#outbox = new PodOutbox(self.nodeId, (it, nowMs) => this.#receive(self, it, nowMs));
     this.#forwarder = new Forwarder(components, (effect) => this.#outbox.push(effect));
   }
@@ -237,14 +250,18 @@ export class WindowPod {
       this.#stepDown();
       this.#claim = { name: "resign", term };
     } else if (this.#mayClaim && nowMs >= this.#claimAtMs) {
-      this.#claim = { name: "claim", term, waitMs: this.#waitMs };
+      const waitMs = this.#waitMs;
+      const mayTake = waitMs === 0 || nowMs >= this.#freeAtMs + waitMs;
+      this.#claim = { name: "claim", term, mayTake };
     } else return;
     this.#effects.push({ type: "statement", statement: this.#claim });
   }
 
   get #waitMs(): number {
     if (this.#isStopping) return claimWait.stoppingMs;
-    return Math.min(claimWait.maxMs, claimWait.perTermMs * this.#components.ownTerms());
+    const { demands, terms } = this.#components.others();
+    const longestMs = Math.min(claimWait.maxMs, claimWait.perDemandMs * demands);
+    return (longestMs * (terms / Math.max(1, demands) + this.#jitter)) / 2;
   }
 
   #resize({ name, statement, result }: EndedStatement, nowMs: number): void {
@@ -274,30 +291,35 @@ export class WindowPod {
     const term = result?.term;
     const isSame = hasSamePrimary(term, this.#term);
     if (statement.term > 0 && !isSame) this.#stepDown();
-    if (result === undefined || term === undefined) return;
-    const isOwn = isSameMember(term.primary, self);
-    if (!isOwn) {
-      const takeAtMs = nowMs + result.remainingMs + this.#waitMs + 1;
-      this.#claimAtMs = Math.min(this.#claimAtMs, Math.max(takeAtMs, nowMs + claimWait.perTermMs));
-    }
-    if (isSame) return;
+    const isOwn = term !== undefined && isSameMember(term.primary, self);
+    if (result === undefined || isOwn) this.#freeAtMs = Infinity;
+    else this.#planTakeover(result.remainingMs, nowMs);
+    if (term === undefined || isSame) return;
     this.#term = term;
     this.#outbox.setTerm(term);
     this.#outbox.push({ type: "reportChanged" });
     this.#forwarder.repeatAll(nowMs);
     if (!isOwn) return;
-    const { options, createQueue } = this.#components;
+    const { options, createQueue, memory, others } = this.#components;
     this.#window = new Window(
       term.number,
       {
         options,
         createQueue: (scheduledTicket) => createQueue(term.queueId, scheduledTicket),
+        room: () => (this.#isShortOfMemory ? leastRoom : roomIn(memory())),
+        windows: () => others().terms + 1,
         sizes: this.#sizes,
         emit: (effect) => this.#effects.push(effect),
       },
       nowMs,
     );
     if (this.#isDraining) this.#window.end();
+  }
+
+  #planTakeover(remainingMs: number, nowMs: number): void {
+    this.#freeAtMs = remainingMs > 0 ? nowMs + remainingMs : Math.min(this.#freeAtMs, nowMs);
+    const takeAtMs = this.#freeAtMs + this.#waitMs + 1;
+    this.#claimAtMs = Math.min(this.#claimAtMs, Math.max(takeAtMs, nowMs + minClaimGapMs));
   }
 
   #stepDown(): void {
@@ -315,6 +337,7 @@ export class WindowPod {
     const { type } = input;
     const isSetting = type === "remove" || type === "configure" || type === "memory";
     if (type === "remove" || type === "configure") this.#isRemoved = type === "remove";
+    if (input.type === "memory") this.#isShortOfMemory = input.isShort;
     if (isSetting || this.#isServing) this.#window?.take(input, nowMs);
     else if (input.type === "channelOpened") this.#outbox.turnAway([input.channelId], []);
     else if ("call" in input) this.#outbox.turnAway([], [input.call]);

@@ -12,20 +12,24 @@
  * a lock, so safety rests on no timeout. A failed statement ends the term, so nobody must find out
  * whether it was committed. A new primary loads the leased rows and the last outcomes.
  *
+ * **Locks.** The database commits a statement only when it has sent the response, and a frozen pod
+ * reads none. So no lock is held while a large response is sent. No statement waits for the lock of
+ * a term either, because the Demands of a pod share a connection.
+ *
  * **Commit.** The effects of a tick wait for the next write, even if nothing has changed: otherwise
  * a primary that was replaced could renew leases. There is one write at a time.
  *
  * **The window is a cache.** Loading a row writes nothing, so a waiting item can be dropped at any
  * time. Loads and writes never overlap, and an item is dropped only after its write. Otherwise a
  * load could bring back a finished item. An item that must wait for more than a second leaves, so
- * retries cannot fill the window (loaded-rows.ts).
+ * retries cannot fill the window (loaded-rows.ts). Its size follows the pod's memory (room.ts).
  *
  * **Lanes.** The window is filled by lanes, which are a priority and a fairness key, and never by
  * age. A *survey* finds up to 500 lanes of each priority, round robin. They share 1,000 items, and
  * each is refilled at half (lanes.ts). No cursor decides what exists, because transactions commit
  * out of order: a survey reads each lane from its head, and loads start at the time that it has
- * found. Only surveys must cross dead rows, so they run beside the writes, for at most a fifth of
- * the time (surveys.ts). They poll, because NOTIFY would serialize the application's commits.
+ * found. Only surveys must cross dead rows, so they run beside the writes, with a rest after
+ * each (surveys.ts). They poll, because NOTIFY would serialize the application's commits.
  *
  * A *round* leads once through the keys of a priority. It takes in about a page of lanes that have
  * become ready after its start, and leaves the rest to the next, or rising keys would never end it.
@@ -60,6 +64,7 @@ import {
 import { Lanes } from "./lanes.ts";
 import { LoadedRows } from "./loaded-rows.ts";
 import { Merges } from "./merges.ts";
+import type { Room } from "./room.ts";
 import type { StatementSizes } from "./statement-size.ts";
 import { Surveys } from "./surveys.ts";
 import {
@@ -75,11 +80,11 @@ import { type Visited, Visits } from "./visits.ts";
 
 const mebibyte = 1_048_576;
 
-/** Beyond these limits, waiting items are dropped. `queue.maxBytes` may be lower. */
-const windowLimits = { items: 10_000, bytes: 64 * mebibyte } as const;
-
 /** A statement reads at most this much, or one row. */
 const maxLoadBytes = 16 * mebibyte;
+
+/** The windows of a pod read at most this much at once. Its renewals wait behind those reads. */
+const maxPodLoadBytes = 32 * mebibyte;
 
 /** Each of 32 schedules can add two items before a write has replaced their ids. */
 const spareRows = 64;
@@ -93,6 +98,10 @@ export interface WindowComponents {
   /** Makes an empty queue with the current options. `scheduledTicket` names its new items. */
   readonly createQueue: (scheduledTicket: () => string | undefined) => DemandQueue;
   readonly options: () => DemandOptions;
+  /** Beyond it, waiting items are dropped. `queue.maxBytes` may be lower. */
+  readonly room: () => Room;
+  /** The number of the pod's windows, with this one. */
+  readonly windows: () => number;
   readonly sizes: StatementSizes;
   readonly emit: (effect: Visited | { type: "statement"; statement: Statement }) => void;
 }
@@ -121,7 +130,8 @@ export class Window {
   /** Whether the lanes may need a load, and what ran last. */
   #mayLoad = false;
   #lastName: Statement["name"] = "start";
-  #shedAtItems: number = windowLimits.items;
+  #itemsAfterShed = 0;
+  #room: Room;
   #probeAtMs = 0;
   #lastTickMs: number;
 
@@ -133,7 +143,8 @@ export class Window {
     this.held = new HeldEffects(this.queue);
     this.#rows = new LoadedRows(this.queue);
     this.#merges = new Merges(this.queue, this.#rows);
-    this.#lanes = new Lanes(this.queue.paging);
+    this.#room = components.room();
+    this.#lanes = new Lanes(this.queue.paging, () => this.#room.items);
     this.#surveys = new Surveys(nowMs);
     this.visits = new Visits({
       rows: this.#rows,
@@ -240,7 +251,11 @@ export class Window {
   }
 
   get #maxBytes(): number {
-    return Math.min(windowLimits.bytes, this.#components.options().queue.maxBytes);
+    return Math.min(this.#room.bytes, this.#components.options().queue.maxBytes);
+  }
+
+  get #loadBytes(): number {
+    return Math.min(maxLoadBytes, Math.floor(maxPodLoadBytes / this.#components.windows()));
   }
 
   #start({ states, spareRows: spare, ...read }: ResultOf<"start">, nowMs: number): void {
@@ -288,9 +303,10 @@ export class Window {
   #runNext(nowMs: number): void {
     const { retention, deadLetter } = this.#components.options();
     const maxAgeMs = Math.min(retention.maxAgeMs, deadLetter.maxAgeMs);
+    this.#room = this.#components.room();
     this.#merges.review();
-    if (this.#rows.review(maxAgeMs, nowMs)) this.#surveys.ask();
-    const fetch = () => this.visits.plan(maxLoadBytes, this.#components.sizes.fetch);
+    if (this.#rows.review(maxAgeMs, this.#room, nowMs)) this.#surveys.ask();
+    const fetch = () => this.visits.plan(() => this.#loadBytes, this.#components.sizes.fetch);
     const write = () => this.#planWrite(nowMs);
     const load = () => this.#planLoad(nowMs);
     const orders = { write: [load, fetch, write], load: [fetch, write, load] };
@@ -324,7 +340,9 @@ export class Window {
     if (!this.#mayLoad) return undefined;
     this.#mayLoad = false;
     const max = this.#maxBytes;
-    if (this.queue.paging.waitingItems >= this.#shedAtItems || this.queue.bytes.open >= max) {
+    // What stays is bounded by the lanes. A scan must not follow each load, though.
+    const shedAtItems = Math.max(this.#room.items, this.#itemsAfterShed + this.#room.items / 5);
+    if (this.queue.paging.waitingItems >= shedAtItems || this.queue.bytes.open >= max) {
       this.#shed(nowMs);
     }
     const used = this.queue.bytes.open;
@@ -334,7 +352,7 @@ export class Window {
     if (wanted.length === 0) return undefined;
     const size = this.#components.sizes.load;
     const lanes = wanted.map((it) => ({ ...it, count: size.of(it.count) }));
-    const maxBytes = Math.max(0, Math.min(size.of(maxLoadBytes), max - used));
+    const maxBytes = Math.max(0, Math.min(size.of(this.#loadBytes), max - used));
     return { name: "load", term: this.#term, lanes, knownIds: this.#rows.openIds, maxBytes };
   }
 
@@ -355,8 +373,7 @@ export class Window {
         if (this.#rows.drop(item, nowMs)) hasDropped = true;
       }
     }
-    // What stays is bounded by the lanes. A scan must not follow each load, though.
-    this.#shedAtItems = Math.max(windowLimits.items, paging.waitingItems + windowLimits.items / 5);
+    this.#itemsAfterShed = paging.waitingItems;
     if (!hasDropped) return;
     this.#lanes.clear();
     this.#surveys.ask();

@@ -203,7 +203,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     const add = "select spillway.add('mails', '{}')";
     expect(await queryAs("app", add)).toBe("ok");
     expect(await queryAs("stranger", add)).toMatch(/^42501/);
-    const others = ["select from spillway.items", "select spillway.fetch(1, '{1}', '{}', 9)"];
+    const others = ["select from spillway.items", "select spillway.fetch(1, '{1}', '{}', '{}', 9)"];
     for (const text of others) expect(await queryAs("app", text)).toMatch(/^42501/);
     expect(await queryAs("sidecars", "select from spillway.items")).toMatch(/^42501/);
   });
@@ -267,13 +267,13 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
       update spillway.items set state = 'done', state_at = now() where id % 2 = 0;
       update spillway.items set batch = 'b' || id % 3 where id > 1000;
       insert into spillway.batches select id, 'b1' from spillway.demands;
-      select spillway.claim(id, 'a', 1, 0, 0) from spillway.demands`);
+      select spillway.claim(id, 'a', 1, 0, true) from spillway.demands`);
     const [{ demand, term }] = (await client.query("select * from spillway.terms")).rows;
     const statements = [
       "start_rows(1, 10, 1000)",
-      `survey(1, '[{"priority": 4}]', 500)`,
-      `load(1, ${term}, '{4}', '{""}', '{0}', '{10}', '{}', 1000)`,
-      "fetch(1, '{7}', '{8}', 1000)",
+      `survey(1, '[{"priority": 4}]', 500, '{}', 0)`,
+      `load(1, '{4}', '{""}', '{0}', '{10}', '{}', 1000)`,
+      "fetch(1, '{7}', '{8}', '{}', 1000)",
       `write(1, ${term}, '{1003}', '{done}', '{1}', '{1}', '{0}', ''${", '{}'".repeat(7)}, null)`,
       "sweep(1, 1e7, 1e7, 1e7, 0, 0)",
       "count_labels(1, '{}', 100, 0, 10)",
@@ -314,7 +314,8 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
 
     // These two stand for a million dead rows, and for the transaction that pins them.
     await server.poolOf(name).query(`
-      create or replace function spillway.survey(d int, cursors jsonb, most int) returns jsonb
+      create or replace function spillway.survey(
+        d int, cursors jsonb, most int, unserved text[] default '{}', probes int default 0) returns jsonb
         language sql as 'select null::jsonb from pg_sleep(1.1)';
       create or replace function spillway.oldest_snapshot_ms() returns float8
         language sql return spillway.in_ms('1 hour')`);

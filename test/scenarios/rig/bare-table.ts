@@ -31,7 +31,7 @@ export class BareTable {
 
   /** @returns the number of a new term. */
   async claim(): Promise<number> {
-    return (await this.call("claim", "a", 1, 0, 0)).term;
+    return (await this.call("claim", "a", 1, 0, true)).term;
   }
 
   /**

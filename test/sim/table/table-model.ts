@@ -180,9 +180,9 @@ export class TableModel {
   };
 
   claim(primary: Member, statement: Statement<"claim">): EndedStatement<"claim"> {
-    const [{ nowMs }, { term: held, waitMs }, old] = [this.#world, statement, this.#term];
+    const [{ nowMs }, { term: held, mayTake }, old] = [this.#world, statement, this.#term];
     const isOwn = old?.primary.nodeId === primary.nodeId;
-    const isFree = old === undefined || old.expiresAtMs + waitMs < nowMs || isOwn;
+    const isFree = isOwn || (mayTake && (old?.expiresAtMs ?? -1) < nowMs);
     if (held > 0 ? this.#holds(held) : isFree) {
       const number = held || Math.max((old?.number ?? 0) + 1, Math.floor(nowMs));
       this.#term = { number, primary, expiresAtMs: nowMs + termMs, serverStart: this.#serverStart };

@@ -46,7 +46,9 @@ export class TablePod extends ConnectedPod {
     const random = dependencies.random.fork();
     const newTickets = () => new Tickets(self, new Uint8Array(16), demandName);
     this.engine = new WindowPod({
-      ...{ self, random, tickets: newTickets(), options: () => options, ownTerms: () => 0 },
+      ...{ self, random, tickets: newTickets(), options: () => options },
+      others: () => ({ demands: 2, terms: 0 }),
+      memory: () => undefined,
       createQueue: (queueId, scheduledTicket) => {
         const tickets = newTickets();
         tickets.skip(Math.floor(random.next() * rowTickets.offset));

@@ -17,7 +17,7 @@ begin
   foreach name in array array['add', 'add_all', 'register', 'claim', 'resign', 'start',
     'start_rows', 'load', 'fetch', 'write', 'survey', 'sweep', 'count_waiting', 'count_ended',
     'count_labels', 'find', 'call_batch', 'cancel_batch', 'row_before', 'oldest_snapshot_ms',
-    'key_rows']
+    'key_rows', 'block']
   loop
     execute format('alter function spillway.%I security definer
       set search_path = pg_catalog, pg_temp set jit = off
@@ -27,4 +27,4 @@ begin
   end loop;
 end $$;
 
-revoke all on all functions in schema spillway from public;
+revoke all on all routines in schema spillway from public;

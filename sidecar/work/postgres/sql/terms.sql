@@ -44,30 +44,31 @@ begin
   return known;
 end $$;
 
--- Renews the term `held`. With 0, it takes the term if that expired `wait_ms` ago, or is the node's
--- own. A number is at least the time in ms, because a restored database forgets some.
+-- Renews the term `held`. With 0, it takes the term if that is the node's own, or with `may_take` if
+-- it has expired. A number is at least the time in ms, because a restored database forgets some.
 -- Returns the term as it is then, or null if the Demand is not registered.
-create function spillway.claim(d int, who text, inc bigint, held bigint, wait_ms float8)
+create function spillway.claim(d int, who text, inc bigint, held bigint, may_take boolean)
 returns jsonb language plpgsql as $$
 declare
   t spillway.terms;
 begin
   perform spillway.commit_durably();
-  update spillway.terms set
-    term = case when held > 0 then term
-      else greatest(term + 1, spillway.to_us(clock_timestamp()) / 1000) end,
-    node = who, incarnation = inc, server_start = pg_postmaster_start_time(),
-    expires_at = clock_timestamp() + interval '5 s'
-  where demand = d and case when held > 0
+  perform from spillway.terms where demand = d and case when held > 0
     then term = held and server_start = pg_postmaster_start_time()
-    else expires_at + spillway.ms(wait_ms) < clock_timestamp() or (node = who and incarnation <= inc)
-  end
-  returning * into t;
-  if not found then
+    else (may_take and expires_at < clock_timestamp()) or (node = who and incarnation <= inc)
+  end for no key update skip locked;
+  if found then
+    update spillway.terms set
+      term = case when held > 0 then term
+        else greatest(term + 1, spillway.to_us(clock_timestamp()) / 1000) end,
+      node = who, incarnation = inc, server_start = pg_postmaster_start_time(),
+      expires_at = clock_timestamp() + interval '5 s'
+    where demand = d returning * into t;
+  else
     select * into t from spillway.terms where demand = d;
     if not found then return null; end if;
-    -- The server has restarted, and may have lost commits of this term.
-    if t.term = held then t.term := 0; end if;
+    -- The caller's term is locked, or the server has restarted and may have lost commits of it.
+    if t.node = who and t.incarnation = inc then t.term := 0; end if;
   end if;
   return jsonb_build_object('term', t.term, 'node', t.node, 'incarnation', t.incarnation,
     'remainingMs', spillway.in_ms(t.expires_at - clock_timestamp()));
@@ -75,18 +76,21 @@ end $$;
 
 create function spillway.resign(d int, held bigint) returns void language sql
 begin atomic
-  update spillway.terms set expires_at = clock_timestamp() where demand = d and term = held;
+  update spillway.terms set expires_at = clock_timestamp() where demand = (
+    select demand from spillway.terms where demand = d and term = held for no key update skip locked);
 end;
 
 -- Fails unless `held` is the term, on the server that has granted it. With `locks`, no other term
--- can begin before the transaction has ended.
+-- can begin before the transaction has ended, so the caller's response must be small. It then also
+-- fails while a rival is taking the term.
 create function spillway.fence(d int, held bigint, locks boolean) returns void
 language plpgsql as $$
 begin
   if locks then
     perform spillway.commit_durably();
     perform from spillway.terms
-      where demand = d and term = held and server_start = pg_postmaster_start_time() for share;
+      where demand = d and term = held and server_start = pg_postmaster_start_time()
+      for share skip locked;
   else
     perform from spillway.terms
       where demand = d and term = held and server_start = pg_postmaster_start_time();

@@ -38,7 +38,7 @@ return (select coalesce(jsonb_agg(jsonb_build_array(
 -- The holds, pauses and schedules, and spare ids.
 create function spillway.start(d int, held bigint, spare int) returns jsonb language plpgsql as $$
 begin
-  perform spillway.fence(d, held, true);
+  perform spillway.fence(d, held, false);
   return jsonb_build_object('spareRows', spillway.spare_rows(spare), 'states', (
     select coalesce(jsonb_agg(jsonb_build_object('sequence', sequence,
       'ageMs', spillway.in_ms(clock_timestamp() - recorded_at),
@@ -64,13 +64,13 @@ begin
     where total <= max_bytes order by sized.state_at;
 end $$;
 
-create function spillway.load(d int, held bigint, priorities smallint[], keys text[],
+-- It changes and locks nothing. The caller passes the rows that it returns as blocked to `block`.
+create function spillway.load(d int, priorities smallint[], keys text[],
   from_us bigint[], counts int[], known bigint[], max_bytes int)
 returns setof spillway.loaded language plpgsql as $$
 declare
   r spillway.loaded;
   bytes bigint := 0;
-  behind bigint[] := '{}';
   -- A lookup crosses the old versions of a key's rows, so a busy key is not looked up for each row.
   busy_keys text[] := '{}';
   firsts bigint[] := '{}';
@@ -93,7 +93,6 @@ begin
         end if;
       end if;
       if r.id <> first then
-        behind := behind || r.id;
         r.state := 'blocked';
         return next spillway.without_item(r);
         continue;
@@ -109,7 +108,6 @@ begin
     end if;
     bytes := bytes + r.size;
   end loop;
-  if cardinality(behind) > 0 then perform spillway.block(d, held, behind); end if;
 end $$;
 
 create function spillway.first_of_key(d int, key text) returns bigint language plpgsql stable as $$
@@ -237,6 +235,7 @@ begin
   end if;
   if batches is not null then perform spillway.count_ends(d, batches, olds, news); end if;
   if keys is null then return result; end if;
+  -- The term is locked, so the response names only some lanes.
   with freed as (
     update spillway.items i set state = 'ready'
     where i.id = any (array(select spillway.first_of_key(d, key) from unnest(keys) key group by key))
@@ -245,7 +244,8 @@ begin
   )
   select result || jsonb_build_object('freed', jsonb_agg(jsonb_build_object(
     'priority', priority, 'key', fairness_key, 'fromUs', spillway.to_us(ready_at))))
-    into result from freed;
+    into result from (select priority, fairness_key, min(ready_at) as ready_at from freed
+      group by priority, fairness_key limit 64) lanes;
   return result;
 end $$;
 
@@ -369,4 +369,15 @@ begin
     'hasMoreDue', woken >= most_woken or cardinality(adds) = 500, 'overdueIds', array(
       select id from spillway.items where demand = d and deadline_at <= t and state < 'leased'
       order by deadline_at limit 500));
+end $$;
+
+-- Surveys several Demands. It is a procedure so that it can commit, and so unlock the rows that have
+-- become ready, before the lanes are sent. Such a procedure can have no search_path, so it runs with
+-- the rights of its caller, and qualifies every name.
+create procedure spillway.survey_all(calls jsonb, out results jsonb) language plpgsql as $$
+begin
+  select pg_catalog.jsonb_agg(spillway.survey(id, cursors, "maxLanes", "unservedKinds", probes))
+  into results from pg_catalog.jsonb_to_recordset(calls) as s (id int, cursors pg_catalog.jsonb,
+    "maxLanes" int, "unservedKinds" pg_catalog.text[], probes int);
+  commit;
 end $$;

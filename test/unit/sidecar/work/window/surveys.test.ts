@@ -16,12 +16,19 @@ test("a table is polled every 100 ms, and every second after a minute without wo
   expect(survey(surveys, 150_000)).toBe(150_100);
 });
 
-test("one survey runs at a time, and surveys take at most a fifth of the time", () => {
+test("one survey runs at a time, and a rest of four times its length follows", () => {
   const surveys = new Surveys(0);
   surveys.started(1_000);
   expect(surveys.dueAtMs(true)).toBe(Infinity);
-  surveys.ended(true, 2_000);
-  expect([surveys.dueAtMs(false), surveys.dueAtMs(true)]).toEqual([6_000, 6_000]);
+  surveys.ended(true, 1_200);
+  expect([surveys.dueAtMs(false), surveys.dueAtMs(true)]).toEqual([2_000, 2_000]);
+});
+
+test("a survey follows within a second after a pause of the database", () => {
+  const surveys = new Surveys(0);
+  surveys.started(1_000);
+  surveys.ended(false, 9_000);
+  expect(surveys.dueAtMs(false)).toBe(10_000);
 });
 
 test("an add during a survey, or room for a page, brings one more before the poll", () => {

@@ -1,10 +1,17 @@
-/** The times at which a pod claims a term. test/sim/table.test.ts has several pods under faults. */
+/** The claims and the memory of a pod. test/sim/table.test.ts has several pods under faults. */
 import { expect, test } from "vitest";
+import { addCharges, chargeOf, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
-import { type Statement, WindowPod } from "../../../../../sidecar/work/window/index.ts";
+import { blankRecord } from "../../../../../sidecar/work/items/state-records.ts";
+import {
+  type Statement,
+  WindowPod,
+  type WindowPodComponents,
+} from "../../../../../sidecar/work/window/index.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { queueOptions } from "../../../../support/engine-options.ts";
 import type { Json } from "../../../../support/manifests.ts";
+import { SeededRandom } from "../../../../support/seeded-random.ts";
 
 const self = { nodeId: "web-0", incarnation: 1 };
 const other = { nodeId: "web-1", incarnation: 1 };
@@ -15,14 +22,16 @@ function claimed(primary = self, remainingMs = 5_000) {
   return { term: { number, queueId: 1, primary, primarySince: number }, remainingMs };
 }
 
-function newPod(ownTerms = 0) {
+function newPod(components: Partial<WindowPodComponents> = {}) {
   const pod = new WindowPod({
     self,
     random: { next: () => 0 },
     tickets: new Tickets(self, new Uint8Array(16), "mails"),
     options: () => queueOptions({}),
-    ownTerms: () => ownTerms,
+    others: () => ({ demands: 0, terms: 0 }),
+    memory: () => undefined,
     createQueue: () => new DemandRig().queue,
+    ...components,
   });
   const running = new Map<string, Statement>();
   const tick = (nowMs: number, ...inputs: Parameters<WindowPod["take"]>[0][]) => {
@@ -42,28 +51,54 @@ function newPod(ownTerms = 0) {
   return { pod, running, tick, end };
 }
 
-function primaryPod() {
-  const rig = newPod();
+type Rig = ReturnType<typeof newPod>;
+
+function primaryPod(components: Partial<WindowPodComponents> = {}) {
+  const rig = newPod(components);
   rig.tick(1_000);
   rig.end(1_001, "claim", claimed());
   rig.end(1_002, "start", started);
   return rig;
 }
 
-test("a pod that has other terms, or is stopping, lets others claim first", () => {
-  const pods = [newPod(0), newPod(2), newPod(50), newPod(0)];
-  pods[3]?.tick(0, { type: "stopping" });
-  for (const { tick } of pods) tick(0);
-  const waits = [0, 200, 500, 2_000].map((waitMs) => ({ term: 0, waitMs }));
-  expect(pods.map(({ running }) => running.get("claim"))).toMatchObject(waits);
+/** Lets pods claim 60 terms that have long expired. @returns how many each has after 2 s. */
+function spread(pods: readonly { fromMs: number; isStopping?: boolean }[]): number[] {
+  const [random, owners] = [new SeededRandom(1), new Map<number, object>()];
+  const termsOf = (pod: object) => [...owners.values()].filter((it) => it === pod).length;
+  const rigs = pods.flatMap((owner) =>
+    Array.from({ length: 60 }, (_, demand) => {
+      const rig = newPod({ random, others: () => ({ demands: 59, terms: termsOf(owner) }) });
+      if (owner.isStopping === true) rig.tick(0, { type: "stopping" });
+      return { ...rig, owner, demand };
+    }),
+  );
+  for (let nowMs = 0; nowMs < 2_000; nowMs += 20) {
+    for (const { owner, demand, running, tick, end } of rigs) {
+      if (nowMs < owner.fromMs || owners.has(demand)) continue;
+      tick(nowMs);
+      const claim = running.get("claim");
+      if (claim?.name !== "claim") continue;
+      if (claim.mayTake) owners.set(demand, owner);
+      else end(nowMs, "claim", claimed(other, -60_000));
+    }
+  }
+  return pods.map(termsOf);
+}
+
+test("free terms spread over the pods, although one comes first", () => {
+  expect(Math.min(...spread([{ fromMs: 0 }, { fromMs: 200 }]))).toBeGreaterThanOrEqual(15);
+});
+
+test("a pod takes all free terms within 2 s, and before one that is stopping", () => {
+  expect(spread([{ fromMs: 0, isStopping: true }, { fromMs: 0 }])).toEqual([0, 60]);
 });
 
 test.each([
   [5_000, 1_000],
   [300, 511],
-  [-900, 110],
+  [-900, 211],
 ])("if another pod's term has %i ms left, the next claim is at %i ms", (remainingMs, atMs) => {
-  const { pod, tick, end } = newPod(2);
+  const { pod, tick, end } = newPod({ others: () => ({ demands: 4, terms: 4 }) });
   tick(0);
   end(10, "claim", claimed(other, remainingMs));
   expect([pod.phase, pod.nextDeadlineMs()]).toEqual(["forwarder", atMs]);
@@ -130,4 +165,57 @@ test("a primary that drains resigns its term, and claims no other", () => {
   expect([running.get("resign"), pod.isDrained]).toEqual([{ name: "resign", term: 7 }, false]);
   end(1_101, "resign", {});
   expect([pod.isDrained, pod.nextDeadlineMs()]).toEqual([true, Infinity]);
+});
+
+const mebibyte = 1_048_576;
+let lastId = 0;
+
+/** Ends a survey, and then each load, as a table with an endless backlog would. */
+function fill({ running, tick, end }: Rig, request: Uint8Array, nowMs: number): void {
+  const lane = { priority: 4, key: "", fromUs: 0 };
+  tick(nowMs);
+  end(nowMs, "survey", { lanes: [lane], overdueIds: [], addIds: [], hasMoreDue: false });
+  for (let load = running.get("load"); load?.name === "load"; load = running.get("load")) {
+    const fitting = Math.max(1, Math.floor(load.maxBytes / request.length));
+    const rows = Array.from({ length: Math.min(fitting, load.lanes[0]?.count ?? 0) }, () => {
+      const ticket = `ticket-${++lastId}`;
+      const record = { ...blankRecord(ticket, "ready"), run: 1, priority: 4, request };
+      return {
+        ...lane,
+        id: lastId,
+        ticket,
+        state: "ready",
+        item: { record, ageMs: 0, sequence: 0 },
+      };
+    });
+    end(nowMs, "load", { rows, keyRows: [] });
+  }
+}
+
+test.each([
+  ["totalBytes", 50_000, chargeOf(100 * mebibyte, 0)],
+  ["heapBytes", 10, chargeOf(16 * mebibyte, 100 * mebibyte)],
+] as const)("twenty windows stay within the pod's %s, and each has items", (part, bytes, limit) => {
+  const rigs: Rig[] = [];
+  const sumOf = (some: Rig[]) => some.reduce((sum, it) => addCharges(sum, it.pod.charge), noCharge);
+  for (let at = 0; at < 20; at++) {
+    const memory = () => ({ nodeId: self.nodeId, limit, others: sumOf(rigs.toSpliced(at, 1)) });
+    rigs.push(primaryPod({ memory }));
+  }
+  for (const nowMs of [1_010, 1_200, 1_400]) {
+    for (const rig of rigs) fill(rig, new Uint8Array(bytes), nowMs);
+    expect(sumOf(rigs)[part]).toBeLessThan(limit[part]);
+  }
+  expect(Math.min(...rigs.map(({ pod }) => pod.queue?.openItems ?? 0))).toBeGreaterThanOrEqual(10);
+});
+
+test("a window shrinks during a memory alarm, and grows again after it", () => {
+  const rig = primaryPod();
+  const sizes = [false, true, false].map((isShort, round) => {
+    const nowMs = 1_010 + 200 * round;
+    rig.tick(nowMs, { type: "memory", isShort, dropBytes: 0 });
+    fill(rig, new Uint8Array(50_000), nowMs);
+    return Math.ceil(rig.pod.charge.totalBytes / mebibyte);
+  });
+  expect(sizes).toEqual([17, 1, 18]);
 });
