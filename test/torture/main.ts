@@ -29,6 +29,7 @@ const { positionals, values } = parseArgs({
     "own-pids": { type: "boolean", default: false },
     "with-push-leak": { type: "boolean", default: false },
     "with-broken-keys": { type: "boolean", default: false },
+    "with-locked-term": { type: "boolean", default: false },
     "without-fence": { type: "boolean", default: false },
   },
 });
@@ -136,6 +137,7 @@ function postgres(): Promise<boolean> {
     faults: Number(values.kills ?? 100),
     seed,
     hasBrokenKeys: values["with-broken-keys"],
+    hasLockedTerm: values["with-locked-term"],
     hasFence: !values["without-fence"],
     print,
   });
@@ -184,6 +186,7 @@ if (torture === undefined) {
       "                                          [--relays N]\n" +
       "       npm run torture -- streams [--kills N] [--seed N]\n" +
       "       npm run torture -- postgres [--kills N] [--seed N] [--without-fence] [--with-broken-keys]\n" +
+      "                                   [--with-locked-term]\n" +
       "       npm run torture -- newsletter [--kills N] [--readers N] [--postgres]\n" +
       "       npm run torture -- soak [--minutes N] [--with-push-leak]\n" +
       "       npm run torture -- soak-operator [--pods N]\n" +

@@ -13,6 +13,15 @@ const name = "shop";
 const noFence = `create or replace function spillway.fence(d int, held bigint, locks boolean)
   returns void language plpgsql as 'begin end'`;
 
+/** The planner takes the table for empty after these, and no autovacuum corrects it. */
+const quietHour = [
+  "alter table spillway.items set (autovacuum_enabled = off)",
+  "select spillway.register('earlier', 'torture', null)",
+  "select count(spillway.add('earlier', '{}')) from generate_series(1, 5000)",
+  "delete from spillway.items",
+  "vacuum analyze spillway.items",
+];
+
 function uriAt(port: number): string {
   return `postgres://postgres:${postgresPassword}@127.0.0.1:${port}/${name}`;
 }
@@ -32,6 +41,7 @@ export class TorturedDatabase {
     const server = await PostgresServer.start({ wal_keep_size: "256MB" });
     const pool = server.poolOf(await server.createDatabase(name));
     await pool.query("create table orders (key text primary key)");
+    for (const it of quietHour) await pool.query(it);
     if (!hasFence) await pool.query(noFence);
     return new TorturedDatabase(server);
   }
@@ -57,6 +67,18 @@ export class TorturedDatabase {
     this.server = replica;
     await replica.promote();
     this.#target.port = replica.port;
+  }
+
+  /** Locks the term of a Demand, which stops it. @returns a function that unlocks it. */
+  async lockTerm(demand: string): Promise<() => void> {
+    const client = await this.server.poolOf(name).connect();
+    await client.query("begin");
+    await client.query(
+      `select from spillway.terms
+        where demand = (select id from spillway.demands where name = $1) for update`,
+      [demand],
+    );
+    return () => client.release(true);
   }
 
   async remove(): Promise<void> {

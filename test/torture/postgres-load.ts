@@ -7,6 +7,7 @@ import type { AddLine, LeaseLine } from "../support/queue-history.ts";
 import type { SeededRandom } from "../support/seeded-random.ts";
 import type { KeyedRun } from "../support/unique-key-history.ts";
 import { KeyedLoad } from "./postgres-keys.ts";
+import { NeighbourLoad, neighbours, paddingOf } from "./postgres-neighbours.ts";
 
 export const demand = "mails";
 
@@ -17,9 +18,12 @@ export class Load {
   /** When a worker first learned that the queue had stored the result, by ticket. */
   readonly doneAtMs = new Map<string, number>();
   readonly keyed: KeyedLoad;
+  readonly #neighbours: NeighbourLoad;
   readonly #nodes: PostgresNodes;
   readonly #random: SeededRandom;
   readonly #producers: Promise<void>[] = [];
+  /** When the newest job that has started was added. */
+  #newestStartedMs = 0;
   #lastKey = 0;
   #isAdding = true;
   #isWorking = true;
@@ -28,6 +32,22 @@ export class Load {
     this.#nodes = nodes;
     this.#random = random;
     this.keyed = new KeyedLoad(demand, random);
+    this.#neighbours = new NeighbourLoad(nodes, random);
+  }
+
+  /** The Demands that have started no job which was added after this time. */
+  standingSince(atMs: number): string[] {
+    const newest = new Map(this.#neighbours.newestStartedMs).set(demand, this.#newestStartedMs);
+    return [demand, ...neighbours].filter((it) => (newest.get(it) ?? 0) < atMs);
+  }
+
+  /** Adds and runs the jobs of the other Demands. */
+  runNeighbours(pool: () => pg.Pool, workers: readonly string[]): void {
+    this.#producers.push(this.#repeat(() => this.#neighbours.add(pool()), 3_000));
+    const work = async (node: string, name: string): Promise<void> => {
+      while (this.#isWorking) await this.#neighbours.work(node, name);
+    };
+    for (const name of neighbours) void work(this.#random.pick(workers), name);
   }
 
   /** Stores orders with their items. One in five transactions is rolled back. */
@@ -41,7 +61,12 @@ export class Load {
         await client.query("insert into orders values ($1)", [key]);
         const { rows } = await client.query(
           "select spillway.add($1, $2, ordering_key => $3, fairness_key => $4)",
-          [demand, { key, orderingKey }, orderingKey, this.#random.pick(["x", "y", "z"])],
+          [
+            demand,
+            this.#request(key, orderingKey),
+            orderingKey,
+            this.#random.pick(["x", "y", "z"]),
+          ],
         );
         // Other transactions commit meanwhile.
         await delay(this.#random.pick([0, 0, 0, 300]));
@@ -62,7 +87,7 @@ export class Load {
         () => client.release(true),
       );
     };
-    const producers = [this.#produce("SQL", add), this.#produceKeyed(addKeyed)];
+    const producers = [this.#produce("SQL", add), this.#repeat(addKeyed)];
     this.#producers.push(Promise.all(producers).then(() => pool.end()));
   }
 
@@ -70,10 +95,10 @@ export class Load {
     const add = async (key: string, orderingKey: string | null): Promise<string | undefined> => {
       const headers = orderingKey === null ? {} : { "spillway-ordering-key": orderingKey };
       const route = `POST /v1/demands/${demand}/items`;
-      return (await this.#nodes.call(node, route, { key, orderingKey }, headers)).ticket;
+      return (await this.#nodes.call(node, route, this.#request(key, orderingKey), headers)).ticket;
     };
     this.#producers.push(this.#produce(node, add));
-    this.#producers.push(this.#produceKeyed(() => this.keyed.addAt(this.#nodes, node)));
+    this.#producers.push(this.#repeat(() => this.keyed.addAt(this.#nodes, node)));
   }
 
   /** Runs one slot. */
@@ -90,6 +115,7 @@ export class Load {
       await delay(item === undefined ? 100 : this.#random.pick(durationsMs));
       if (item === undefined) continue;
       const { ticket, lease, request } = item;
+      this.#newestStartedMs = Math.max(this.#newestStartedMs, request.atMs ?? 0);
       const [isWorked, untilMs] = [this.#random.chance(0.95), Date.now()];
       const { state } = await call(`leases/${lease}/${isWorked ? "complete" : "fail"}`, {});
       if (state === "done" && !this.doneAtMs.has(ticket)) this.doneAtMs.set(ticket, Date.now());
@@ -113,10 +139,14 @@ export class Load {
     this.#isWorking = false;
   }
 
-  async #produceKeyed(add: () => Promise<void>): Promise<void> {
+  #request(key: string, orderingKey: string | null): Json {
+    return { key, orderingKey, atMs: Date.now(), padding: paddingOf(this.#random) };
+  }
+
+  async #repeat(add: () => Promise<void>, maxGapMs = 1_200): Promise<void> {
     while (this.#isAdding) {
       await add().catch(() => undefined);
-      await delay(this.#random.integer(100, 1_200));
+      await delay(this.#random.integer(100, maxGapMs));
     }
   }
 

@@ -1,6 +1,7 @@
 /**
- * Faults of a queue in PostgreSQL, on real sidecars and real servers. Each begins once work has
- * resumed after the one before. The table `orders` says which transactions have committed.
+ * Faults of a queue in PostgreSQL, on real sidecars and real servers. Each begins once all 20
+ * Demands have resumed after the one before. The table `orders` says which transactions have
+ * committed.
  */
 import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,12 +16,16 @@ import type { TcpProxy } from "../support/tcp-proxy.ts";
 import { TorturedDatabase } from "./postgres-database.ts";
 import { brokenKeys } from "./postgres-keys.ts";
 import { demand, Load } from "./postgres-load.ts";
+import { neighbours } from "./postgres-neighbours.ts";
 
 const workers = ["worker-1", "worker-2"];
 const [slots, maxRunning, leaseMs] = [4, 5, 8_000];
 
 /** By then another pod has the term. */
 const beyondTermMs = 7_500;
+
+/** This long after the end of a fault, each Demand must have started a job that was added since. */
+const maxStandstillMs = 15_000;
 
 const spec = {
   desiredProviders: 2,
@@ -35,6 +40,8 @@ interface Victims {
   readonly primary: string;
   /** Between the primary and the database. */
   readonly proxy: TcpProxy | undefined;
+  /** The same for each pod. */
+  readonly proxies: Readonly<Record<string, TcpProxy>>;
   /** Waits until some more items are done. */
   readonly progress: () => Promise<void>;
 }
@@ -70,6 +77,11 @@ const faults: Readonly<Record<string, (victims: Victims) => Promise<void>>> = {
     await delay(beyondTermMs);
     nodes.signal(primary, "SIGCONT");
   },
+  async "the database pauses"({ proxies }) {
+    for (const it of Object.values(proxies)) it.freeze();
+    await delay(beyondTermMs);
+    for (const it of Object.values(proxies)) it.thaw();
+  },
   async "the database crashes"({ database: { server } }) {
     await server.crash();
     await server.resume();
@@ -90,6 +102,8 @@ export interface PostgresPlan {
   readonly hasFence: boolean;
   /** With this damage, each of the three promises of unique keys must be reported as broken. */
   readonly hasBrokenKeys: boolean;
+  /** One term is locked after a fault. Its Demand, and no other, must be reported as standing. */
+  readonly hasLockedTerm: boolean;
   readonly print: (line: string) => void;
 }
 
@@ -99,12 +113,13 @@ export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
   if (plan.hasBrokenKeys) await database.server.poolOf("shop").query(brokenKeys);
   const ways = { a: await database.open("direct"), b: await database.open("PgBouncer") };
   const uris = { a: ways.a.uri, b: ways.b.uri, "worker-1": undefined, "worker-2": undefined };
-  const demands = { [demand]: spec };
+  const demands = Object.fromEntries([demand, ...neighbours].map((it) => [it, spec]));
   const nodes = await PostgresNodes.start({ nodes: uris, demands, concurrency: slots });
   const load = new Load(nodes, new SeededRandom(plan.seed));
   const wrong: string[] = [];
   try {
-    await nodes.primaryOf(demand);
+    for (const it of Object.keys(demands)) await nodes.primaryOf(it);
+    load.runNeighbours(() => database.server.poolOf("shop"), workers);
     for (const way of ["direct", "PgBouncer"] as const)
       load.addInSql((await database.open(way)).uri);
     for (const name of nodes.producers) load.addAt(name);
@@ -122,8 +137,9 @@ export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
   wrong.push(...(await load.keyed.violations(database.server.poolOf("shop"))));
   const { rows } = await database.server.poolOf("shop").query("select key from orders");
   const notDone = await database.server.poolOf("shop").query(
-    `select spillway.ticket('${demand}', id, secret) as ticket, state
-      from spillway.items where state not in ('done', 'merged') and code is distinct from 'SUPERSEDED'`,
+    `select spillway.ticket(d.name, i.id, secret) as ticket, state
+      from spillway.items i join spillway.demands d on d.id = i.demand
+      where state not in ('done', 'merged') and code is distinct from 'SUPERSEDED'`,
   );
   for (const { ticket, state } of notDone.rows) {
     const stored = load.doneAtMs.has(ticket) ? ", although its result was stored" : "";
@@ -147,9 +163,9 @@ export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
 
 async function inflict(
   plan: PostgresPlan,
-  parts: Pick<Victims, "nodes" | "database"> & { load: Load; proxies: Record<string, TcpProxy> },
+  parts: Pick<Victims, "nodes" | "database" | "proxies"> & { load: Load },
 ): Promise<void> {
-  const { nodes, load, proxies } = parts;
+  const { nodes, database, load, proxies } = parts;
   const progress = async (): Promise<void> => {
     const goal = load.doneAtMs.size + 15;
     await eventually(() => load.doneAtMs.size >= goal, { what: "progress" });
@@ -160,10 +176,26 @@ async function inflict(
     const [name, fault] = all[number % all.length] ?? [];
     const [primary, startMs] = [await nodes.primaryOf(demand), Date.now()];
     await fault?.({ ...parts, primary, proxy: proxies[primary], progress });
+    const unlock = plan.hasLockedTerm ? await database.lockTerm("documents-0") : undefined;
+    const standstillMs = await resumption(load).finally(unlock);
     await progress();
     const way = primary === "b" ? "through PgBouncer" : "direct";
-    plan.print(`${number + 1}: ${name} (${way}), ${Date.now() - startMs} ms`);
+    const times = `${Date.now() - startMs} ms, all resumed ${standstillMs} ms after its end`;
+    plan.print(`${number + 1}: ${name} (${way}), ${times}`);
   }
+}
+
+/** Call it at the end of a fault. @returns how long the last Demand has stood still. */
+async function resumption(load: Load): Promise<number> {
+  const endMs = Date.now();
+  while (load.standingSince(endMs).length > 0) {
+    if (Date.now() - endMs > maxStandstillMs) {
+      const names = load.standingSince(endMs).join(", ");
+      throw new Error(`${names} stood still for ${maxStandstillMs} ms after a fault had ended`);
+    }
+    await delay(50);
+  }
+  return Date.now() - endMs;
 }
 
 function violationsOf(load: Load, committed: ReadonlySet<string>, log: string): string[] {
