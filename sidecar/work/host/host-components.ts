@@ -86,6 +86,8 @@ export interface HostComponents {
   readonly onIncompatible: (incompatible: Incompatible) => void;
   /** Receives the waiting and running times of a Demand after each tick. @default not recorded */
   readonly onItemTimes?: (demand: string, times: ItemTimes) => void;
+  /** See `WindowPodComponents`. */
+  readonly isHeld?: (() => boolean) | undefined;
   /** Called after each run of a queue. @default nothing is called */
   readonly onQueueRan?: (() => void) | undefined;
   readonly logger: Logger;

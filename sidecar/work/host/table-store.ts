@@ -99,6 +99,7 @@ export class TableStore implements Store, Rows {
       options,
       tickets: tickets.of(name),
       memory: () => parts.ledger.memoryFor(name),
+      isHeld: components.isHeld,
       others: () => {
         const all = parts.stores().filter((it) => it !== this && it instanceof TableStore);
         const terms = all.filter(({ pod }) => pod.queue !== undefined).length;

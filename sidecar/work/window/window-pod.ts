@@ -8,7 +8,8 @@
  * **Terms spread** because a pod with several Demands waits before it takes one. One half of the
  * wait grows with its share of their terms. The other is random, because many terms expire at once.
  * The wait counts from when the pod could first have taken the term, or else the first pod after an
- * outage would take them all. A pod that is stopping waits longest. No running term is moved.
+ * outage would take them all. A pod that is stopping waits longer. One that a rollout holds waits
+ * longest, because the workers may not reach it. No running term is moved.
  *
  * Pods send each other only the tickets whose outcomes they await (../replication/forwarder.ts).
  * Such a message also makes the primary survey the table, so a sidecar sends one after its adds.
@@ -37,7 +38,7 @@ const claimPeriodMs = 1_000;
 const minClaimGapMs = 100;
 
 /** The longest wait before a pod takes a free term. */
-const claimWait = { perDemandMs: 100, maxMs: 1_500, stoppingMs: 2_000 } as const;
+const claimWait = { perDemandMs: 100, maxMs: 1_500, stoppingMs: 2_000, heldMs: 5_000 } as const;
 
 /** A primary whose statement has taken this long responds to no calls. */
 const stalledMs = 3_000;
@@ -63,6 +64,8 @@ export interface WindowPodComponents extends ForwarderComponents {
   readonly self: Member;
   /** The number of the pod's other Demands in tables, and of those whose primary it is. */
   readonly others: () => { readonly demands: number; readonly terms: number };
+  /** Whether the pod is new, and kept unready until it reaches its queues. @default false */
+  readonly isHeld?: (() => boolean) | undefined;
   readonly memory: () => PodMemory | undefined;
   /** Makes an empty queue with `windowOptions`, and with sequences that no term has used. */
   readonly createQueue: (queueId: number, scheduledTicket: () => string | undefined) => DemandQueue;
@@ -258,6 +261,7 @@ export class WindowPod {
   }
 
   get #waitMs(): number {
+    if (this.#components.isHeld?.() === true) return claimWait.heldMs;
     if (this.#isStopping) return claimWait.stoppingMs;
     const { demands, terms } = this.#components.others();
     const longestMs = Math.min(claimWait.maxMs, claimWait.perDemandMs * demands);

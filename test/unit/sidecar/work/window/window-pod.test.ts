@@ -89,6 +89,15 @@ test("free terms spread over the pods, although one comes first", () => {
   expect(Math.min(...spread([{ fromMs: 0 }, { fromMs: 200 }]))).toBeGreaterThanOrEqual(15);
 });
 
+test("a pod that a rollout holds leaves a free term to the others for 5 s", () => {
+  const { running, tick, end } = newPod({ isHeld: () => true });
+  for (const nowMs of [0, 4_000, 5_100]) {
+    tick(nowMs);
+    expect(running.get("claim")).toMatchObject({ mayTake: nowMs > 5_000 });
+    end(nowMs, "claim", claimed(other, -60_000));
+  }
+});
+
 test("a pod takes all free terms within 2 s, and before one that is stopping", () => {
   expect(spread([{ fromMs: 0, isStopping: true }, { fromMs: 0 }])).toEqual([0, 60]);
 });
