@@ -107,8 +107,11 @@ function alertDifferences(name: string, { alert }: Said, { alerts }: Seen): stri
     const own = alerts.filter((it) => whose(it) === name);
     return own.map(({ alertname }) => `the row leaves out ${String(alertname)}`);
   }
-  const fires = alerts.some((it) => it["alertname"] === alert && (whose(it) ?? name) === name);
-  return fires ? [] : [`${alert} would not fire, but: ${JSON.stringify(alerts)}`];
+  const names = [alert].flat();
+  const fires = alerts.some(
+    (it) => names.includes(it["alertname"] ?? "") && (whose(it) ?? name) === name,
+  );
+  return fires ? [] : [`${names.join(" or ")} would not fire, but: ${JSON.stringify(alerts)}`];
 }
 
 /** Whether a sentence names something, and not a longer name that it is a part of. */
