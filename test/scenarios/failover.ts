@@ -104,6 +104,17 @@ failover.scenario(
 );
 
 failover.scenario(
+  "an item starts within 8 s after the term has gone to a dead pod",
+  { needs: ["sql", "clock"] },
+  async (queue) => {
+    await loseTerm(queue, 5_000);
+    const startEpochMs = queue.nowEpochMs;
+    await queue.seen("started", await queue.addInSql());
+    expect(queue.nowEpochMs - startEpochMs).toBeLessThan(8_000);
+  },
+);
+
+failover.scenario(
   "a row that is deleted by hand while it runs gets no outcome, and stops no other",
   { needs: ["sql"] },
   async (queue) => {

@@ -149,6 +149,19 @@ for (const kind of ["'new'", "null"]) {
   });
 }
 
+window.scenario(
+  "an item that begins with a sleep shows that its kind has a worker again",
+  { concurrency: 50 },
+  async (queue) => {
+    await queue.deploy("old");
+    await addRows(queue, 50, { steps: [{ sleep: "nap", durationMs: hourMs }] }, "kind => 'new'");
+    await queue.wait(5_000);
+    await queue.deploy();
+    await queue.wait(9_000);
+    expect(queue.events("started")).toHaveLength(50);
+  },
+);
+
 window.scenario("a bulk call covers more rows than one slice has", async (queue) => {
   await addRows(queue, 1_010, {}, "run_at => now() + interval '1 hour'");
   expect(await queue.cancelMany({ all: true }, { limit: 1_005 })).toEqual({ changed: 1_005 });

@@ -137,6 +137,44 @@ test("a load and a fetch that time out are smaller in the next term, and grow ag
   expect(running.get("fetch")).toMatchObject({ ids: overdueIds.slice(0, 250) });
 });
 
+test("a survey that times out is repeated smaller", () => {
+  const { running, tick, end } = primaryPod();
+  end(11_002, "survey");
+  tick(12_002);
+  expect(running.get("survey")).toMatchObject({ maxLanes: 125 });
+});
+
+test("work resumes within 8 s of a pause, even if a dead pod's renewal has waited in it", () => {
+  const others = () => ({ demands: 59, terms: 59 });
+  const { pod, running, tick, end } = primaryPod({ others, random: { next: () => 0.999 } });
+  tick(2_000);
+  const pauseEndMs = 12_000;
+  for (const name of ["survey", "claim"]) end(pauseEndMs, name);
+  expect(pod.phase).toBe("forwarder");
+  let nowMs = pauseEndMs;
+  while (!running.has("start") && nowMs < 60_000) {
+    nowMs = Math.max(nowMs + 1, pod.nextDeadlineMs());
+    tick(nowMs);
+    const [claim, remainingMs] = [running.get("claim"), pauseEndMs + 5_000 - nowMs];
+    const isTaken = claim?.name === "claim" && claim.mayTake && remainingMs < 0;
+    const term = { ...claimed().term, number: 9, primarySince: 9 };
+    end(nowMs, "claim", isTaken ? { ...claimed(), term } : claimed(other, remainingMs));
+  }
+  end(nowMs, "start", started);
+  expect(running.has("survey")).toBe(true);
+  expect(nowMs - pauseEndMs).toBeLessThan(7_000);
+});
+
+test("the wait for a free term begins anew after an outage, so that terms spread then too", () => {
+  const { running, tick, end } = newPod({ others: () => ({ demands: 4, terms: 4 }) });
+  tick(0);
+  end(10, "claim", claimed(other));
+  tick(1_000);
+  end(11_000, "claim");
+  tick(12_000);
+  expect(running.get("claim")).toMatchObject({ mayTake: false });
+});
+
 test("a pod claims at once when it loses its connection to the primary", () => {
   const { running, tick, end } = newPod();
   tick(0);
@@ -227,4 +265,11 @@ test("a window shrinks during a memory alarm, and grows again after it", () => {
     return Math.ceil(rig.pod.charge.totalBytes / mebibyte);
   });
   expect(sizes).toEqual([17, 1, 18]);
+});
+
+test("the loads of twenty windows together read at most 32 MiB", () => {
+  const { running, end } = primaryPod({ others: () => ({ demands: 19, terms: 19 }) });
+  const lanes = [{ priority: 4, key: "", fromUs: 0 }];
+  end(1_003, "survey", { lanes, overdueIds: [], addIds: [] });
+  expect(running.get("load")).toMatchObject({ maxBytes: Math.floor((32 * mebibyte) / 20) });
 });
