@@ -50,8 +50,8 @@ export class Adds {
   readonly #components: { readonly clock: Clock; readonly timers: Timers };
   /** Stands in for the producer's id in adds that have none. */
   readonly #id = randomBytes(9).toString("base64url");
-  /** The oldest first. */
   readonly #size = new StatementSize();
+  /** The oldest first. */
   readonly #pending = new Set<PendingAdd>();
   #pendingBytes = 0;
   #lastNumber = 0;
