@@ -165,6 +165,8 @@ export class Day {
     const tickets = [...steady, ...this.#backlog.toReversed().filter((_, at) => at % step === 0)];
     const { states, counts } = await this.until("the states of the items", async () => {
       const counts = JSON.parse(await this.backlogProgram("count")) as Record<string, number>;
+      // A primary that is restoring its queue has no counts yet.
+      if (Object.keys(counts).length === 0) return false;
       const states = new Producers(this.namespace).look(this.#producer(), tickets);
       return !("503 QUEUE_AWAY" in states) && { states, counts };
     });
