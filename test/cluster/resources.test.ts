@@ -134,7 +134,7 @@ describe("manifests", () => {
     await cluster.admin.api.create(demandsPath, demand(name));
     const change = { spec: { contract: { [field]: "images.v1.Other" } } };
     await expect(cluster.admin.api.merge(`${demandsPath}/${name}`, change)).rejects.toThrow(
-      new RegExp(`spec.contract.${field}: Invalid value: .*: cannot be changed`),
+      `spec.contract.${field}: Invalid value: "images.v1.Other": cannot be changed.`,
     );
     const source = { spec: { contract: { schema: { configMapRef: { key: "other.binpb" } } } } };
     await cluster.admin.api.merge(`${demandsPath}/${name}`, source);
