@@ -70,12 +70,17 @@ export function separateSidecars(names: readonly PodName[]): () => void {
   const pods = names.map(readPod);
   const ips = pods.map(({ status }) => status.podIP).join();
   const nodes = [...new Set(pods.map(({ spec }) => spec.nodeName))];
-  const rule = ["FORWARD", "--source", ips, "--destination", ips, "--jump", "ACCEPT"];
+  const accept = ["--source", ips, "--destination", ips, "--jump", "ACCEPT"];
+  const change = (verb: string, node: (typeof nodes)[number]): void => {
+    // A new connection to another node would be masqueraded, and then be blocked there.
+    openedRig().iptables(node, ["--table", "nat", verb, "POSTROUTING", ...accept]);
+    openedRig().iptables(node, [verb, "FORWARD", ...accept]);
+  };
   const unblock = blockPeerPort(...names);
-  for (const node of nodes) openedRig().iptables(node, ["--insert", ...rule]);
+  for (const node of nodes) change("--insert", node);
   const join = (): void => {
     unblock();
-    for (const node of nodes.splice(0)) openedRig().iptables(node, ["--delete", ...rule]);
+    for (const node of nodes.splice(0)) change("--delete", node);
   };
   onTestFinished(join);
   return join;
