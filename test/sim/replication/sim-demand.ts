@@ -256,9 +256,12 @@ export class SimDemand {
   }
 
   #checkEnd(last: Term, decision: TermDecision): void {
+    // A deleted status names no standbys, so a replica that only they have is lost, as documented.
+    const hasLostStatus = decision.cause === "first" && this.operator.hasLostStatus;
+    const isForgotten = ({ nodeId }: Member) => hasLostStatus && this.pods.get(nodeId)?.worker;
     // One fault can lose the queue: it keeps the term from changing for a whole grace period.
     const isForced = [last.primary, last.backup].every(
-      (it) => it === undefined || this.#forced.has(it.nodeId),
+      (it) => it === undefined || this.#forced.has(it.nodeId) || isForgotten(it),
     );
     const isExcused = this.weather === "many" || (this.weather === "one" && isForced);
     // A first primary may stop before it hears of its term.
