@@ -7,7 +7,7 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
   {
     name: "primary-does-not-wait-for-its-disk",
     checker: "item-lost",
-    firstSeed: 21,
+    firstSeed: 52,
     file: `${folder}primary.ts`,
     from: "(this.#log?.finishedWrite ?? 0)",
     to: "Infinity",

@@ -22,7 +22,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "changes-during-a-failure-are-not-written",
     checker: "every-ticket",
-    firstSeed: 150,
+    firstSeed: 2_450,
     file: `${folder}primary.ts`,
     from: 'this.#log.write("change", records, state);',
     to: 'this.#log.write("change", this.#log.hasFailed ? [] : records, state);',
@@ -66,7 +66,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "delayed-item-leaves-its-key",
     checker: "key-order",
-    firstSeed: 100,
+    firstSeed: 550,
     file: "sidecar/work/queue/restore.ts",
     from: "  // The waiting time continues from the previous primary.\n",
     to: '  if (item.state === "delayed") store.ready.remove(item, true);\n',
@@ -103,7 +103,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "leases-outlive-the-process",
     checker: "own-result",
-    firstSeed: 800,
+    firstSeed: 2_800,
     file: "sidecar/work/provider/capability-state.ts",
     from: 'if (lease.phase !== "running") return;\n    this.leases.setPhase(lease, "ended");',
     to: `if (lease.phase !== "running") return;
@@ -178,7 +178,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "failed-write-keeps-its-space",
     checker: "disk-space",
-    firstSeed: 100,
+    firstSeed: 700,
     file: `${folder}replica-log.ts`,
     from: "admitted.inFlight += admitted.waiting;",
     to: "admitted.inFlight = admitted.waiting;",
@@ -193,7 +193,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "draining-queue-admits-nobody",
     checker: "liveness",
-    firstSeed: 650,
+    firstSeed: 800,
     file: "sidecar/work/queue/provider-admission.ts",
     from: "} else if (state.closed) {",
     to: "} else if (state.draining) {",

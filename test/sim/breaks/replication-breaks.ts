@@ -7,7 +7,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "term-not-compared",
     checker: "item-lost",
-    firstSeed: 606,
+    firstSeed: 659,
     file: "sidecar/terms/queue-term.ts",
     from: "after.number !== current.number || ",
     to: "",
@@ -37,7 +37,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "former-primary-is-confirmed",
     checker: "one-ticket",
-    firstSeed: 417,
+    firstSeed: 464,
     file: `${folder}queue-pod.ts`,
     from: "    if (term === undefined || this.#primary !== undefined) return;",
     to: `if (term === undefined) return;
@@ -53,7 +53,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "nothing-waits-for-the-backup",
     checker: "one-ticket",
-    firstSeed: 37,
+    firstSeed: 41,
     file: `${folder}primary.ts`,
     from: "release({ tick: this.#committedTick,",
     to: "release({ tick: Infinity,",
@@ -73,7 +73,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "primary-drops-its-backup",
     checker: "item-lost",
-    firstSeed: 558,
+    firstSeed: 576,
     file: `${folder}primary.ts`,
     from: "it.isNeeded || isGood(it)",
     to: "(it.isNeeded && !isSilent(it, nowMs)) || isGood(it)",
@@ -81,7 +81,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "grants-are-no-records",
     checker: "overlap",
-    firstSeed: 369,
+    firstSeed: 384,
     file: "sidecar/work/queue/granting.ts",
     from: "state.store.markChanged(item);",
     to: "",
@@ -97,7 +97,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "positions-are-forgotten",
     checker: "order",
-    firstSeed: 14,
+    firstSeed: 21,
     file: "sidecar/work/queue/restore.ts",
     from: "one.record.position - other.record.position",
     to: "other.record.position - one.record.position",
@@ -136,7 +136,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "no-witness-needed",
     checker: "wait",
-    firstSeed: 341,
+    firstSeed: 398,
     file: `${folder}witnesses.ts`,
     from: "this.#heardAtMs > silence.sinceMs + inFlightMs",
     to: "true",
@@ -185,7 +185,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "lease-lasts-from-the-sent-renewal",
     checker: "overlap",
-    firstSeed: 452,
+    firstSeed: 466,
     file: "sidecar/work/provider/lease-renewal.ts",
     from: "if (lease.autoRenewed && sentAtMs === undefined) {",
     to: "if (lease.autoRenewed) {",
@@ -201,7 +201,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "old-replica-is-dropped",
     checker: "old-replica",
-    firstSeed: 309,
+    firstSeed: 364,
     file: `${folder}queue-pod.ts`,
     from: "if (this.#hasOtherPair(term) && this.#log === undefined) this.#replica.drop();",
     to: "this.#replica.drop();",
@@ -216,7 +216,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "last-time-is-forgotten-in-a-rollout",
     checker: "every-time",
-    firstSeed: 80,
+    firstSeed: 140,
     file: "sidecar/work/items/schedules.ts",
     from: "progress.lastEpochMs = scheduleEpochMs;",
     to: "progress.lastEpochMs = Math.max(scheduleEpochMs, this.#calendar.nowEpochMs());",
@@ -240,7 +240,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "job-stays-the-primary",
     checker: "job-is-last",
-    firstSeed: 7,
+    firstSeed: 19,
     file: `${folder}queue-pod.ts`,
     from: "isLastChoice || ",
     to: "",
@@ -311,7 +311,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "crash-is-a-clean-end",
     checker: "silent-loss",
-    firstSeed: 7,
+    firstSeed: 43,
     file: "sidecar/terms/term-authority.ts",
     from: '{ term, cause: "abandoned" }',
     to: '{ term, cause: "finished" }',

@@ -14,6 +14,7 @@ export const tableBreaks: readonly SourceBreak[] = [
   {
     name: "writes-are-not-fenced",
     checker: "stuck",
+    firstSeed: 88,
     file: "test/sim/table/table-model.ts",
     from: 'name !== "claim" && !this.#holds(term)',
     to: 'name === "resign" && !this.#holds(term)',

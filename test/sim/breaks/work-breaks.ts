@@ -40,6 +40,7 @@ export const workBreaks: readonly SourceBreak[] = [
   {
     name: "renewal-ignored",
     checker: "one-lease",
+    firstSeed: 2,
     file: "sidecar/work/queue/demand-protocol.ts",
     from: "    item.lease.untilMs = nowMs + durationMs;\n",
     to: "    void durationMs;\n",
@@ -210,6 +211,7 @@ export const workBreaks: readonly SourceBreak[] = [
   {
     name: "credit-taken-once-a-turn",
     checker: "credit",
+    firstSeed: 10,
     file: "sidecar/work/queue/demand-protocol.ts",
     from: "  state.channels.setLimit(channel, limit);\n",
     to: "  if (!state.credited.includes(channel)) state.channels.setLimit(channel, limit);\n",
