@@ -117,8 +117,8 @@ export class BackupStream implements Fill {
     this.#budget = budget;
   }
 
-  /** Whether it is a large fill that the pod has accepted, so that much work may be invested. */
-  get isLarge(): boolean {
+  /** Whether it is a large fill that the pod has accepted. */
+  get isAccepted(): boolean {
     return this.#fill === "accepted" || this.#fill === "begun";
   }
 
@@ -132,7 +132,7 @@ export class BackupStream implements Fill {
   }
 
   get rank(): number {
-    if (!this.isLarge || this.#unfilled <= 0) return Infinity;
+    if (!this.isAccepted || this.#unfilled <= 0) return Infinity;
     if (this.isNeeded) return 0;
     return (this.isOptional ? optionalRank : 0) + this.#unfilled * this.#recordBytes;
   }

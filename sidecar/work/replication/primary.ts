@@ -270,7 +270,7 @@ export class Primary {
   }
 
   #onSilence(stream: BackupStream, nowMs: number): void {
-    const isPatient = stream.isLarge && nowMs - stream.silentSinceMs < largeFillPatienceMs;
+    const isPatient = stream.isAccepted && nowMs - stream.silentSinceMs < largeFillPatienceMs;
     if (isPatient && !stream.isNeeded) {
       // The pod was not proposed yet, so effects can stop waiting for it.
       stream.phase = { name: "filling" };

@@ -340,7 +340,8 @@ export class Window {
     if (!this.#mayLoad) return undefined;
     this.#mayLoad = false;
     const max = this.#maxBytes;
-    // What stays is bounded by the lanes. A scan must not follow each load, though.
+    // Shedding leaves an item for each lane, which may exceed the limit. It scans the window, so it
+    // runs again only after the window has grown.
     const shedAtItems = Math.max(this.#room.items, this.#itemsAfterShed + this.#room.items / 5);
     if (this.queue.paging.waitingItems >= shedAtItems || this.queue.bytes.open >= max) {
       this.#shed(nowMs);

@@ -165,7 +165,7 @@ test("work resumes within 8 s of a pause, even if a dead pod's renewal has waite
   expect(nowMs - pauseEndMs).toBeLessThan(7_000);
 });
 
-test("the wait for a free term begins anew after an outage, so that terms spread then too", () => {
+test("the wait for a free term restarts after an outage, so that terms spread then too", () => {
   const { running, tick, end } = newPod({ others: () => ({ demands: 4, terms: 4 }) });
   tick(0);
   end(10, "claim", claimed(other));
