@@ -1,10 +1,9 @@
-/** The charge of a queue, compared with what its pods really take. */
+/** The charge of a queue. test/integration/queue-heap.test.ts compares it with the heap. */
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
-import { collectGarbage } from "../../../../support/collect-garbage.ts";
 import { PodsRig } from "./pods-rig.ts";
 
 const mib = 1_048_576;
@@ -15,31 +14,6 @@ function encodedRig(): PodsRig {
   rig.carry = (message) => decodePodMessage(encodePodMessage(message));
   return rig;
 }
-
-function usedHeapBytes(rig: PodsRig): number {
-  rig.effects.length = 0;
-  collectGarbage();
-  return process.memoryUsage().heapUsed;
-}
-
-test("two replicas of an item together take less heap than one is charged", {
-  tags: "slow",
-}, () => {
-  const rig = encodedRig();
-  const options = { kind: "mail", delayMs: 5e9, deadlineMs: 5.1e9, traceparent: "0".repeat(55) };
-  const beforeBytes = usedHeapBytes(rig);
-  for (let page = 0; page < 20; page++) {
-    const keyOf = (index: number) => `${String(page)}-${String(index)}`.padEnd(36, "-");
-    const inputs = Array.from({ length: 1_000 }, (_, index) =>
-      rig.addInput({ ...options, idempotencyKey: keyOf(index), withoutOutcome: true }, 8),
-    );
-    rig.give("b", ...inputs);
-  }
-  const heapBytes = usedHeapBytes(rig) - beforeBytes;
-  expect(rig.pod("c").charge).toMatchObject(rig.queue.charge);
-  expect(heapBytes).toBeLessThan(rig.queue.charge.heapBytes);
-  expect(heapBytes).toBeGreaterThan(rig.queue.charge.heapBytes / 2);
-});
 
 test("an item without options holds no message for them, open or ended", () => {
   const rig = encodedRig();
