@@ -222,12 +222,13 @@ export class Primary {
   /**
    * Looks for a backup if the present one is silent, stopping, missing or crowded, or if another
    * pod has a lower drawback.
-   * @param isFinished this pod is about to close the queue, and needs no backup for that.
+   * @param pod.isFinished this pod is about to close the queue, and needs no backup for that.
+   * @param pod.wantsSwitchover the fill of a better backup must not keep a switchover waiting.
    * @returns the backup that the next term should have, or undefined if this term is right.
    */
   reviewBackups(
     nowMs: number,
-    isFinished: boolean,
+    pod: { readonly isFinished: boolean; readonly wantsSwitchover: boolean },
   ): { readonly backup: Member | undefined } | undefined {
     const isGood = (it: BackupStream): boolean =>
       !(it.isNeeded && isSilent(it, nowMs)) &&
@@ -236,13 +237,15 @@ export class Primary {
     for (const stream of this.#streams) if (isSilent(stream, nowMs)) this.#onSilence(stream, nowMs);
     this.#streams = this.#streams.filter((it) => it.isNeeded || isGood(it));
     const first = this.#streams.find(isGood);
-    const better =
-      first?.phase.name === "named"
-        ? (this.#streams.find((it) => it !== first && isGood(it)) ?? this.#fillBetter(first, nowMs))
-        : undefined;
+    let better: BackupStream | undefined;
+    if (first?.phase.name === "named") {
+      if (pod.wantsSwitchover) this.#streams = this.#streams.filter((it) => it.isNeeded);
+      better = this.#streams.find((it) => it !== first && isGood(it));
+      if (!pod.wantsSwitchover) better ??= this.#fillBetter(first, nowMs);
+    }
     const good = better ?? first ?? this.#fillAnother(nowMs);
     if (good !== undefined) good.isOptional = good === better;
-    const releasesBackup = this.#hasWaitedInVain(good, nowMs) || isFinished;
+    const releasesBackup = this.#hasWaitedInVain(good, nowMs) || pod.isFinished;
     if (good?.phase.name === "complete") good.propose(this.#term.number);
     const needed = this.#streams.filter((it) => it.isNeeded);
     if (good?.isNeeded === true) {
@@ -323,9 +326,7 @@ export class Primary {
 
   /** Begins to fill a pod that would be a better backup than the term's, if there is one. */
   #fillBetter(present: BackupStream, nowMs: number): BackupStream | undefined {
-    const { backup: wanted, switchesOver } = this.move ?? {};
-    // Another fill would keep the switchover from happening.
-    if (switchesOver === true && isSameMember(wanted, present.peer)) return undefined;
+    const wanted = this.move?.backup;
     const moved = wanted && this.#fillAnother(nowMs, (pod) => isSameMember(pod, wanted));
     const witnesses = this.#witnesses;
     const isBetter = (pod: Member): boolean =>

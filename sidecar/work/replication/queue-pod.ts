@@ -735,11 +735,13 @@ export class QueuePod {
     if (phase.name === "primary") primary.finish(nowMs);
     // A switchover that has paused the queue keeps its reason.
     if (phase.name === "primary" && isHeartbeat) primary.move = this.#spread?.plan(after, nowMs);
-    const change = primary.reviewBackups(nowMs, this.#isFinished(nowMs));
+    const isFinished = this.#isFinished(nowMs);
+    const wantsSwitchover = this.#wantsSwitchover(after, nowMs);
+    const change = primary.reviewBackups(nowMs, { isFinished, wantsSwitchover });
     const heartbeat = isHeartbeat ? { isQuiescent: this.#mayQuiesce } : undefined;
     this.#outbox.perform(primary.flush(nowMs, heartbeat), nowMs);
     if (change !== undefined) this.#request({ after, primary: self, backup: change.backup });
-    const successor = this.#wantsSwitchover(after, nowMs) ? primary.successor(nowMs) : undefined;
+    const successor = wantsSwitchover ? primary.successor(nowMs) : undefined;
     if (successor === undefined) return;
     const hasPaused = phase.name === "primary" && phase.hasPaused;
     if (phase.name === "primary" && !hasPaused) {

@@ -1,12 +1,12 @@
 /** When a fill is abandoned, and when none is needed. */
 import { expect, test } from "vitest";
 import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
+import { FillBudget } from "../../../../../sidecar/work/replication/fill-budget.ts";
 import { PodsRig } from "./pods-rig.ts";
 
 const items = 20;
 
-function loaded(): PodsRig {
-  const rig = new PodsRig();
+function loaded(rig = new PodsRig()): PodsRig {
   for (let count = 0; count < items; count++) rig.add("a", {}, 200_000);
   rig.wait(1_000);
   rig.effects.length = 0;
@@ -73,6 +73,28 @@ test("a switchover that the authority grants late copies nothing back", () => {
   rig.wait(1_000);
   expect(rig.term.primary.nodeId).toBe("c");
   expect(recordsTo(rig, "a")).toEqual([]);
+});
+
+/** `b` would be a better backup, but another Demand, which has none, sends it a gigabyte. */
+function withWaitingFill(): PodsRig {
+  const [budget, onTurn] = [new FillBudget(), () => undefined];
+  const rig = loaded(new PodsRig({}, { fills: { budget, onTurn } }));
+  budget.set({ onTurn }, [{ peer: { nodeId: "b", incarnation: 1 }, inFlightBytes: 0, rank: 1e9 }]);
+  rig.place("c", "a");
+  rig.wait(2_000);
+  return rig;
+}
+
+test("the fill of a better backup waits for a longer one of a queue without a backup", () => {
+  const rig = withWaitingFill();
+  expect(changesTo(rig, "b")).not.toEqual([]);
+  expect(recordsTo(rig, "b")).toEqual([]);
+});
+
+test("a stopping primary abandons the fill of a better backup, and switches over at once", () => {
+  const rig = withWaitingFill();
+  rig.set("stopping", "a");
+  expect(rig.term.primary.nodeId).toBe("c");
 });
 
 /** Twenty new pods run, which reach none of the old ones. */
