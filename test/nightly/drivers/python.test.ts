@@ -107,3 +107,25 @@ test.for(Object.entries(shops))(
     expect(stdout).toMatch(/^Success/);
   },
 );
+
+test("psycopg2 with autocommit is refused outside a transaction", async () => {
+  const { variables, expectOnlyAnn } = await newDatabase();
+  const script = `${shopHead}
+import psycopg2, unittest
+raises = unittest.TestCase().assertRaisesRegex
+mails, connection = spillway.Demand("mails"), psycopg2.connect(url)
+connection.autocommit = True
+connection.cursor().execute(open("schema.sql").read())
+with raises(ValueError, "transaction"): mails.add_in_transaction(connection, 1)
+def order(email):
+    with connection:
+        mails.add_in_transaction(connection, {"to": email})
+        connection.cursor().execute("insert into orders values (%s)", [email])
+order("ann")
+with raises(Exception, "orders_email_check"): order("bob")`;
+  const cwd = temporaryFolder();
+  writeFiles(cwd, { "schema.sql": schema });
+  const env = { ...process.env, ...variables, PYTHONPATH: join(top, "clients/python/src") };
+  await promisify(execFile)(join(libraries, ".venv/bin/python"), ["-c", script], { cwd, env });
+  await expectOnlyAnn();
+});

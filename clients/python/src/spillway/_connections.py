@@ -39,6 +39,11 @@ def select_id(connection: Any, statement: str, parameters: list[Any]) -> str:
             statement = _numbered(statement)
         return str(connection.exec_driver_sql(statement, tuple(parameters)).scalar_one())
     with connection.cursor() as cursor:
+        # With autocommit, psycopg2 begins the transaction of a `with` only at its first statement.
+        if hasattr(connection, "get_transaction_status") and connection.autocommit is True:
+            cursor.execute("select")
+            if not connection.get_transaction_status():
+                raise _no_transaction("Add within `with connection:`")
         cursor.execute(statement, parameters)
         return _id_of(cursor.fetchone())
 
