@@ -23,6 +23,8 @@ export interface PostgresNodesPlan {
   /** Each Demand's spec, beyond a JSON contract and its durability. It has a Capability too. */
   readonly demands: Readonly<Record<string, Json>>;
   readonly concurrency: number;
+  /** The producers have the Capabilities, in place of the workers. */
+  readonly producersWork?: true;
   /** Further files of the folder. */
   readonly files?: Readonly<Record<string, string>>;
 }
@@ -138,7 +140,7 @@ export class PostgresNodes {
   }
 }
 
-function manifestsOf({ demands, concurrency }: PostgresNodesPlan): string {
+function manifestsOf({ demands, concurrency, producersWork }: PostgresNodesPlan): string {
   const documents = Object.entries(demands).flatMap(([name, spec]) => {
     const manifest = (kind: string, app: string, own: Json) => ({
       apiVersion,
@@ -152,7 +154,7 @@ function manifestsOf({ demands, concurrency }: PostgresNodesPlan): string {
     });
     return [
       manifest("Demand", "web", { ...spec, queue: { durability: "Postgres", ...spec.queue } }),
-      manifest("Capability", "worker", { concurrency }),
+      manifest("Capability", producersWork ? "web" : "worker", { concurrency }),
     ];
   });
   return documents.map((it) => stringify(it)).join("---\n");

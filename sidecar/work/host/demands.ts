@@ -149,7 +149,7 @@ export class Demands {
       case "cancel":
       case "redrive":
       case "restart":
-        return named("item", await this.#change(call.value, call.case));
+        return named("item", await this.#change(host, call.value, call.case));
       case "list":
         return named("page", await listItems(host, call.value));
       case "bulk": {
@@ -225,8 +225,8 @@ export class Demands {
     this.#hostOf(ticket)?.unwatch(ticket, waiter);
   }
 
-  #change(ticket: string, action: "cancel" | "redrive" | "restart") {
-    return this.withItem(ticket, () => {
+  #change({ store }: DemandHost, ticket: string, action: "cancel" | "redrive" | "restart") {
+    return store.withMergedItem(ticket, () => {
       const found = this.find(ticket);
       if (!found.ok) return found;
       const { host, sequence } = found.value;

@@ -120,6 +120,10 @@ export class ReplicaStore implements Store {
     return act();
   }
 
+  withMergedItem<T>(_ticket: string, act: Action<T>) {
+    return act();
+  }
+
   withPredecessor<T>(_ticket: string, act: Action<T>) {
     return act();
   }

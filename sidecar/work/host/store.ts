@@ -68,7 +68,9 @@ export interface Store {
   whyMissing(ticket: string, parts: TicketParts): Refusal;
   /** Runs `act` while the engine has the item of a ticket, if it can have it. */
   withItem<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
-  /** The same, and the engine also has the item that this one waits for. */
+  /** The same, and all earlier adds of the item's unique key have had their effect on it. */
+  withMergedItem<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
+  /** The same as `withItem`, and the engine also has the item that this one waits for. */
   withPredecessor<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
   /** @param page.after the `sequence` of the last item on the page before, or 0. */
   list(filter: ItemFilter, page: { limit: number; after: number }): Promise<Result<ItemPage>>;

@@ -195,6 +195,20 @@ export class TableStore implements Store, Rows {
     return this.pod.queue === undefined || id === undefined ? act() : this.visit([id], act);
   }
 
+  withMergedItem<T>(ticket: string, act: Action<T>) {
+    const id = rowIdOf(ticket);
+    if (this.pod.queue === undefined || id === undefined) return act();
+    return this.visit([id], async ([sequence = 0]) => {
+      const uniqueKey = this.pod.queue?.paging.get(sequence)?.uniqueKey;
+      if (uniqueKey === undefined) return act();
+      // A search waits until the earlier adds of its key are merged.
+      const merged = await this.find((upkeep) =>
+        upkeep.find({ uniqueKey, state: "ready" }, { after: 0 }, 0),
+      );
+      return merged.ok ? this.withItem(ticket, act) : merged;
+    });
+  }
+
   async withPredecessor<T>(ticket: string, act: Action<T>): Promise<Result<T>> {
     const id = rowIdOf(ticket);
     if (id === undefined) return act();

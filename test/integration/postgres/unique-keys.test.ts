@@ -8,7 +8,15 @@ import { PostgresNodes } from "../../support/postgres-nodes.ts";
 import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 
-const demands = { open: {}, kept: {}, sleeper: {}, burst: {}, large: {}, indexed: {} };
+const demands = {
+  open: {},
+  kept: {},
+  sleeper: {},
+  burst: {},
+  cancelled: {},
+  large: {},
+  indexed: {},
+};
 type Name = keyof typeof demands;
 
 const key = { uniqueKey: "key" };
@@ -117,6 +125,16 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
     await nodes.call("a", `POST /v1/items/${added[7].id}/redrive`);
     expect(await Promise.all(results)).toEqual([10_000, 10_000, 10_000]);
     expect(started).toEqual([10_000]);
+  });
+
+  test("a cancel by the first id covers thousands of adds that are not merged yet", async () => {
+    const { demand } = await open("cancelled");
+    const [first] = await sql(
+      `select spillway.add('cancelled', '1', unique_key => 'key', delay => '1 hour') as id
+        from generate_series(1, 7000)`,
+    );
+    await demand.cancel(first.id);
+    expect(await demand.counts()).toMatchObject({ delayed: 0, cancelled: 1 });
   });
 
   test("keys whose requests do not fit into one statement are merged in several", async () => {

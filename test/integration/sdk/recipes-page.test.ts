@@ -1,9 +1,11 @@
 /** The files of docs/jobs/recipes.md, with the checks in recipes/. */
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { usersFolder } from "../../support/packed-package.ts";
 import { runIn, writePageFiles } from "../../support/page-files.ts";
+import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
 import { hasPython, needsPython, pythonPath } from "../../support/python.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { top } from "../../tidy/tree.ts";
@@ -22,6 +24,25 @@ test("the recipes in TypeScript compile, and do what the page says", async () =>
     `node ${tsc} --noEmit --strict --skipLibCheck --module nodenext --types node *.ts`,
   );
   expect(await runIn(folder, "node --test checks.mjs")).toMatch(/pass 5\b/);
+});
+
+skipUnless(hasPostgres(), needsPostgres)("PostgreSQL", () => {
+  test("the recipes with unique keys do what the page says", async () => {
+    const server = await PostgresServer.start();
+    onTestFinished(() => server.remove());
+    const a = server.uriOf(await server.createDatabase());
+    const demands = { reindex: {}, digests: {} };
+    const nodes = await PostgresNodes.start({
+      nodes: { a },
+      demands,
+      concurrency: 1,
+      producersWork: true,
+    });
+    onTestFinished(() => nodes.remove());
+    const command = "node --test --test-force-exit postgres-checks.mjs";
+    const output = await runIn(folder, command, { SPILLWAY_SOCKET: nodes.socketOf("a") });
+    expect(output).toMatch(/pass 2\b/);
+  });
 });
 
 skipUnless(hasPython(), needsPython)("Python", () => {
