@@ -80,7 +80,7 @@ export const differences = {
       text:
         "An index finds the jobs of a batch. It also finds those of a state, a kind, an " +
         "idempotency key, a unique key or an ordering key that has fewer than " +
-        "10,000 rows. Any other filter scans the table. A list that finds no full page in about " +
+        "10,000 rows. Any other filter scans the rows of the Demand. A list that finds no full page in about " +
         "10 s fails with `QUEUE_AWAY`, so narrow its filter.",
     },
     {

@@ -94,7 +94,7 @@ rule("a statement is refused in an old term, and after a restart of the server",
   const id = await table.add("ordering_key => 'account'");
   const codesIn = async (held: number) => [
     await refusalOf(table.call("start", held, 0)),
-    await refusalOf(table.call("block", held, [id])),
+    await refusalOf(table.call("block", held, [id], 9)),
     await refusalOf(table.call("write", held, [], ...Array(12), null)),
     await refusalOf(table.call("write", held, [], ...Array(12), "{}")),
   ];
@@ -108,7 +108,7 @@ rule("a statement is refused in an old term, and after a restart of the server",
 rule("a statement that changes rows locks its term", async (table, queue) => {
   const id = await table.add("ordering_key => 'account'");
   const calls: [string, ...unknown[]][] = [
-    ["block", [id]],
+    ["block", [id], 9],
     ["write", [], ...Array(12), "{}"],
     ["write", [id], ["done"], ...Array(12)],
   ];
@@ -232,7 +232,7 @@ rule(
     await table.add("ordering_key => 'other'");
     const loaded = await table.rows("load", [4], [""], [0], [2], [], 99);
     expect(loaded.map(({ state }) => state)).toEqual(["ready", "blocked"]);
-    await table.call("block", term, [second]);
+    await table.call("block", term, [second], 9);
     expect(await table.column("items", "state")).toEqual(["ready", "blocked", "blocked", "ready"]);
     const before = "select spillway.row_before(it)::int as id from unnest($1::bigint[]) it";
     expect(idsOf(await queue.sql(before, [first, third]))).toEqual([null, first]);
@@ -242,11 +242,22 @@ rule(
   },
 );
 
+rule(
+  "a row that is discarded before its death was written frees its ordering key",
+  async (table) => {
+    const [term, add] = [await table.claim(), () => table.add("ordering_key => 'account'")];
+    const [first, second] = [await add(), await add()];
+    await table.call("block", term, [second], 0);
+    await table.call("write", term, [], ...Array(12), { deleted: [first] });
+    expect(await table.column("items", "state")).toEqual(["ready"]);
+  },
+);
+
 rule("a write frees all next rows, but its response stays small", async (table, queue) => {
   const add = "spillway.add($1, '{}', ordering_key => 'k' || n % 70, fairness_key => 'f' || n)";
   await queue.sql(`select ${add} from generate_series(1, 140) n`, table.name);
   const [term, ids] = [await table.claim(), await table.column("items", "id")];
-  await table.call("block", term, ids.slice(70));
+  await table.call("block", term, ids.slice(70), 9);
   const ends = [ids.slice(0, 70), Array(70).fill("done")];
   expect((await table.call("write", term, ...ends, ...Array(12))).freed).toHaveLength(64);
   expect(await table.column("items", "state")).not.toContain("blocked");

@@ -3,15 +3,14 @@ import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import type { Logger } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Member } from "../../terms/queue-term.ts";
-import {
-  type EndedStatement,
-  type Lane,
-  recentOutcomes,
-  type ResultOf,
-  type Row,
-  type RowName,
-  type Statement,
-  type StatementName,
+import type {
+  EndedStatement,
+  Lane,
+  ResultOf,
+  Row,
+  RowName,
+  Statement,
+  StatementName,
 } from "../window/index.ts";
 import type { Database, Registration } from "./database.ts";
 import { DatabaseError } from "./problems.ts";
@@ -23,8 +22,6 @@ import {
   RowTickets,
   writeArguments,
 } from "./rows.ts";
-
-const maxOutcomeBytes = 16 * 1_048_576;
 
 /** The unique keys of one statement share this many unmerged adds. */
 const maxReadAdds = 2_000;
@@ -129,9 +126,9 @@ export class DemandTable {
     claim: (statement, row) => this.#claim(statement, row),
     resign: ({ term }, { id }) =>
       this.database.rows.query("select spillway.resign($1, $2)", [id, term]),
-    start: async ({ term, spareRows }, { id }) => {
+    start: async ({ term, spareRows, outcomes }, { id }) => {
       const started = await this.#value<Started>("start", [id, term, spareRows]);
-      const rows = await this.#rows("start_rows", [id, recentOutcomes, maxOutcomeBytes]);
+      const rows = await this.#rows("start_rows", [id, outcomes.maxItems, outcomes.maxBytes]);
       const states = (started?.states ?? []).map(({ record, ...state }) => ({
         ...state,
         record: itemCodec.decode(Buffer.from(record, "base64")),
@@ -139,14 +136,14 @@ export class DemandTable {
       const read = await this.#withKeyRows(id, rows, { adds: 0, bytes: Number.MAX_SAFE_INTEGER });
       return { ...read, states, spareRows: this.#namesOf(started?.spareRows) };
     },
-    load: async ({ term, lanes, knownIds, maxBytes }, { id }) => {
+    load: async ({ term, lanes, knownIds, maxBytes, followers }, { id }) => {
       const columns = (["priority", "key", "fromUs", "count"] as const).map((column) =>
         lanes.map((lane) => lane[column]),
       );
       const known = `{${knownIds.join(",")}}`;
       const rows = await this.#rows("load", [id, ...columns, known, maxBytes]);
       const behind = rows.filter(({ state }) => state === "blocked").map((row) => row.id);
-      if (behind.length > 0) await this.#value("block", [id, term, behind]);
+      if (behind.length > 0) await this.#value("block", [id, term, behind, followers]);
       return this.#withKeyRows(id, rows, { adds: maxReadAdds, bytes: maxBytes });
     },
     fetch: async ({ ids, watchedIds, addIds, maxBytes }, { id }) => {

@@ -4,7 +4,6 @@ export {
   type EndedStatement,
   type Lane,
   pageLanes,
-  recentOutcomes,
   type ResultOf,
   type Row,
   type RowChange,

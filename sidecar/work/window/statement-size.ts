@@ -6,11 +6,17 @@ const minShares = { failed: 1 / 256, succeeded: 1 / 16 } as const;
 
 /** Makes one kind of statement smaller while it is slow, so that it does not time out for ever. */
 export class StatementSize {
+  readonly #limit: StatementSize | undefined;
   #share = 1;
+
+  /** @param limit the size of another statement, which grows with this one. */
+  constructor(limit?: StatementSize) {
+    this.#limit = limit;
+  }
 
   /** Scales a usual number of rows or bytes. */
   of(usual: number): number {
-    return Math.ceil(usual * this.#share);
+    return Math.min(Math.ceil(usual * this.#share), this.#limit?.of(usual) ?? usual);
   }
 
   /** A quick failure says nothing about the size. */
@@ -22,4 +28,11 @@ export class StatementSize {
 }
 
 /** They outlast a term, because a timeout ends it. */
-export type StatementSizes = Readonly<Record<"load" | "fetch" | "survey", StatementSize>>;
+export class StatementSizes {
+  readonly start = new StatementSize();
+  readonly survey = new StatementSize();
+  /** A write must have all changes, so it becomes smaller only if the window has fewer rows. */
+  readonly write = new StatementSize();
+  readonly load = new StatementSize(this.write);
+  readonly fetch = new StatementSize(this.write);
+}

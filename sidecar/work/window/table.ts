@@ -132,7 +132,11 @@ interface Requests {
   /** Lets the term expire now. */
   resign: { readonly term: number };
   /** Reads what a new primary continues. */
-  start: { readonly term: number; readonly spareRows: number };
+  start: {
+    readonly term: number;
+    readonly spareRows: number;
+    readonly outcomes: { readonly maxItems: number; readonly maxBytes: number };
+  };
   /**
    * Reads the first ready rows of lanes, except those in `knownIds`. It marks those as blocked that
    * are not the first open row of their ordering key. It has room for `maxBytes`, or for one row.
@@ -141,6 +145,8 @@ interface Requests {
     readonly term: number;
     readonly lanes: readonly (Lane & { readonly count: number })[];
     readonly knownIds: readonly number[];
+    /** It may block this many more rows of those ordering keys. */
+    readonly followers: number;
     readonly maxBytes: number;
   };
   /**

@@ -28,7 +28,7 @@ import {
   type QueuePodInput,
 } from "../replication/index.ts";
 import { leastRoom, roomIn } from "./room.ts";
-import { StatementSize } from "./statement-size.ts";
+import { StatementSizes } from "./statement-size.ts";
 import { nextMultipleMs } from "./surveys.ts";
 import type { EndedStatement, Statement } from "./table.ts";
 import type { Visited } from "./visits.ts";
@@ -77,11 +77,7 @@ export class WindowPod {
   readonly #components: WindowPodComponents;
   readonly #outbox: PodOutbox;
   readonly #forwarder: Forwarder;
-  readonly #sizes = {
-    load: new StatementSize(),
-    fetch: new StatementSize(),
-    survey: new StatementSize(),
-  };
+  readonly #sizes = new StatementSizes();
   /** When each running statement began. It may end after its term. */
   readonly #startsMs = new Map<Statement, number>();
   #effects: TableEffect[] = [];
@@ -271,9 +267,9 @@ export class WindowPod {
   #resize({ name, statement, result }: EndedStatement, nowMs: number): void {
     const tookMs = nowMs - (this.#startsMs.get(statement) ?? nowMs);
     this.#startsMs.delete(statement);
-    if (name === "load" || name === "fetch" || name === "survey") {
-      this.#sizes[name].ended(tookMs, result === undefined);
-    }
+    const isEmpty = name === "write" && statement.rows.length + statement.merges.length === 0;
+    if (name === "claim" || name === "resign" || isEmpty) return;
+    this.#sizes[name].ended(tookMs, result === undefined);
   }
 
   #statementEnded(ended: EndedStatement, nowMs: number): void {

@@ -71,6 +71,7 @@ import {
   type EndedStatement,
   pageLanes,
   type ReadRows,
+  recentOutcomes,
   type ResultOf,
   type Row,
   type RowName,
@@ -88,6 +89,9 @@ const maxPodLoadBytes = 32 * mebibyte;
 
 /** Each of 32 schedules can add two items before a write has replaced their ids. */
 const spareRows = 64;
+
+/** A load blocks this many rows behind those that it has read. */
+const maxFollowers = 2_000;
 
 const probePeriodMs = 1_000;
 
@@ -144,7 +148,7 @@ export class Window {
     this.#rows = new LoadedRows(this.queue);
     this.#merges = new Merges(this.queue, this.#rows);
     this.#room = components.room();
-    this.#lanes = new Lanes(this.queue.paging, () => this.#room.items);
+    this.#lanes = new Lanes(this.queue.paging, () => components.sizes.write.of(this.#room.items));
     this.#surveys = new Surveys(nowMs);
     this.visits = new Visits({
       rows: this.#rows,
@@ -154,7 +158,9 @@ export class Window {
     });
     this.adds = new ForwardedAdds(this.queue, undefined, (it) => this.visits.watch(it));
     this.#lastTickMs = nowMs;
-    this.#run({ name: "start", term, spareRows }, nowMs);
+    const { start } = components.sizes;
+    const outcomes = { maxItems: start.of(recentOutcomes), maxBytes: start.of(maxLoadBytes) };
+    this.#run({ name: "start", term, spareRows, outcomes }, nowMs);
   }
 
   /** Whether it has what the previous primary left, and so may serve. */
@@ -354,7 +360,8 @@ export class Window {
     const size = this.#components.sizes.load;
     const lanes = wanted.map((it) => ({ ...it, count: size.of(it.count) }));
     const maxBytes = Math.max(0, Math.min(size.of(this.#loadBytes), max - used));
-    return { name: "load", term: this.#term, lanes, knownIds: this.#rows.openIds, maxBytes };
+    const [knownIds, followers] = [this.#rows.openIds, size.of(maxFollowers)];
+    return { name: "load", term: this.#term, lanes, knownIds, maxBytes, followers };
   }
 
   /** Drops the items of blocked keys, and then those beyond the share of their lane. */

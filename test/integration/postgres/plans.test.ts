@@ -1,9 +1,6 @@
 /**
  * The same calls run on the same rows of one Demand, in tables with different histories.
  * sidecar/work/postgres/sql/settings.sql has the rules by which a statement passes.
- *
- * One cost is not covered: a search that no index serves walks the ids of all Demands, up to
- * 100,000 in a statement. Here the ids of other Demands lie outside its range.
  */
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -59,7 +56,7 @@ const neighbours = [2, 3, 4].map((it) => fill(it, 600));
 
 const rare = JSON.stringify({
   added: [{ id: 999, secret: "", priority: 4, request: "" }],
-  deleted: [8, 5008],
+  deleted: [8, 9, 5008],
   merges: [{ itemId: 6, addIds: [10_006], requestId: 10_006 }],
   states: [1, 2].map((sequence) => ({ sequence, record: "" })),
 });
@@ -78,7 +75,7 @@ const calls = [
   "start_rows(1, 10, 1000)",
   `survey(1, '[{"priority": 4, "key": "f2"}]', 500)`,
   "load(1, '{4, 4}', '{f1, f2}', '{0, 0}', '{20, 20}', '{6}', 1000)",
-  "block(1, 1, '{3, 5}')",
+  "block(1, 1, '{3, 5}', 2000)",
   "fetch(1, '{1, 8001}', '{4001}', '{10002}', 1000)",
   "key_rows(1, '{2, 4}', 10, 1000)",
   `write(1, 1, '{}', ${"null, ".repeat(12)} null)`,
@@ -150,14 +147,23 @@ skipUnless(hasPostgres(), needsPostgres)("the statements of the schema", () => {
     expect(await unmeasuredLines(pool, fewer)).toContainEqual(expect.stringMatching(/^sweep/));
   });
 
-  test("a load looks a busy ordering key up at most twice, and a write once", async () => {
+  test("a load and a write look a busy ordering key up at most twice", async () => {
     const oneKey = "update spillway.items set ordering_key = 'busy', unique_key = null";
     const seen = await measure(
       [fill(1, 300), oneKey],
       calls.filter((it) => /^(load|write)/.test(it)),
     );
     const lookups = [...seen.values()].filter(({ name }) => name === "first_of_key");
-    expect(lookups.map(({ rows }) => rows)).toEqual([2, 1]);
+    expect(lookups.map(({ rows }) => rows)).toEqual([2, 2]);
+  });
+
+  test("a search that no other index serves reads only the rows of its Demand", async () => {
+    const newest = `find(1, '{"isDescending": true}', '{ready}', null, 0, null, 20)`;
+    const rowsBeside = async (others: string[]) => {
+      const seen = await measure([backlog, ...others], [newest]);
+      return [...seen.values()].reduce((sum, { rows }) => sum + rows, 0);
+    };
+    expect(await rowsBeside(neighbours)).toBe(await rowsBeside([]));
   });
 
   test.each(Object.entries(histories))(

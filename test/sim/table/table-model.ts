@@ -10,7 +10,6 @@ import { rowOf, RowTickets } from "../../../sidecar/work/postgres/rows.ts";
 import {
   type EndedStatement,
   type Lane,
-  recentOutcomes,
   type ResultOf,
   type Row,
   type RowChange,
@@ -172,7 +171,7 @@ export class TableModel {
       if (this.#term !== undefined) this.#term.expiresAtMs = this.#world.nowMs;
       return {};
     },
-    start: ({ spareRows }) => this.#start(spareRows),
+    start: (start) => this.#start(start),
     load: (statement) => this.#load(statement),
     fetch: (statement) => this.#fetch(statement),
     write: (statement) => this.#write(statement),
@@ -207,7 +206,7 @@ export class TableModel {
     return this.#tickets.nameOf(++this.#lastId, secret);
   }
 
-  #start(spares: number): ResultOf<"start"> {
+  #start({ spareRows: spares, outcomes }: Statement<"start">): ResultOf<"start"> {
     const states = [...this.#states.values()].flatMap(({ sequence, record, atMs }) =>
       record === undefined ? [] : { sequence, record, ageMs: this.#world.nowMs - atMs },
     );
@@ -216,7 +215,7 @@ export class TableModel {
     const ended = [...this.#rows.values()]
       .filter(({ state }) => state === "done" || state === "dead")
       .sort((one, other) => one.stateAtMs - other.stateAtMs);
-    const rows = [...open, ...ended.slice(-recentOutcomes)].map((it) => this.#read(it, true));
+    const rows = [...open, ...ended.slice(-outcomes.maxItems)].map((it) => this.#read(it, true));
     const read = this.#withKeyRows(rows, 0, Infinity);
     return { ...read, states, spareRows: Array.from({ length: spares }, () => this.#nextName()) };
   }

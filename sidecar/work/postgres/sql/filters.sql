@@ -2,7 +2,7 @@
 -- Finds rows by the one filter, for lists, counts and bulk changes. They come in the order of their
 -- ids, which is the cursor. No index has that order within a state or a kind, because each write
 -- would pay for it. So rows that are rare are found by an index and sorted, and all others by a scan
--- that tests at most 100,000 rows, and says where it has stopped.
+-- that tests at most 100,000 rows of the Demand, and says where it has stopped.
 
 -- The ids of all rows in these states, or of those among them that have this kind. Null if there
 -- are many.
@@ -63,8 +63,10 @@ declare
   of_batch text := '(select id + 0 as rank, * from spillway.items
     where demand = $1 and batch = $8 and state %1$s ''done'' and ''done'' %2$s any ($2)
       and id + 0 > $4 and id + 0 <= $5 order by id + 0 %3$s limit 100000)';
-  source text := 'select id as rank, * from spillway.items
-    where ($3 is null or id = any ($3)) and id > $4 and id <= $5';
+  of_named text := 'select id as rank, * from spillway.items
+    where id = any ($3) and id > $4 and id <= $5';
+  source text := 'select id + 0 as rank, * from spillway.items
+    where demand + 0 = $1 and id + 0 > $4 and id + 0 <= $5';
   adds bigint[];
   result jsonb;
 begin
@@ -80,7 +82,9 @@ begin
   end if;
   named := coalesce(named, spillway.keyed_rows(d, states, filter),
     spillway.rare_rows(d, states, filter ->> 'kind'));
-  if named is null and jsonb_exists(filter, 'batch') then
+  if named is not null then
+    source := of_named;
+  elsif jsonb_exists(filter, 'batch') then
     source := format(of_batch, '<', '>', direction) || ' union all ' ||
       format(of_batch, '>=', '<=', direction);
   end if;

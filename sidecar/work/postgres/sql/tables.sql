@@ -122,7 +122,9 @@ create index by_deadline on spillway.items (demand, deadline_at)
   where deadline_at is not null and state < 'leased';
 create index by_kind on spillway.items (demand, kind, state)
   where kind is not null and state between 'ready' and 'expired';
--- With a plain `id`, the planner could take the order from the primary key, and scan all rows.
+-- With a plain `id`, the planner could take the order from the primary key, and scan all rows. With
+-- a plain `demand`, it could use this index for any statement.
+create index by_demand on spillway.items ((demand + 0), (id + 0));
 create index by_open_batch on spillway.items (demand, batch, (id + 0))
   where batch is not null and state < 'done';
 create index by_ended_batch on spillway.items (demand, batch, (id + 0))

@@ -116,9 +116,9 @@ begin
     where demand = d and ordering_key = key and state < 'done' order by position limit 1);
 end $$;
 
--- Marks rows that are not the first of their ordering key. Some that follow them are marked too, so
--- that the backlog of one key takes few loads.
-create function spillway.block(d int, held bigint, behind bigint[]) returns void
+-- Marks rows that are not the first of their ordering key. Up to `followers` rows after them are
+-- marked too, so that the backlog of one key takes few loads.
+create function spillway.block(d int, held bigint, behind bigint[], followers int) returns void
 language plpgsql as $$
 declare
   keys text[];
@@ -131,7 +131,7 @@ begin
   behind := behind || array(select next.id from unnest(keys, positions) k (key, last), lateral (
     select id from spillway.items
     where demand = d and ordering_key = k.key and state < 'done' and position > k.last
-    order by position limit 2000 / cardinality(keys)) next);
+    order by position limit followers / cardinality(keys)) next);
   update spillway.items i set state = 'blocked', state_at = clock_timestamp()
     where i.id = any (behind) and i.state::text = 'ready';
 end $$;
@@ -235,15 +235,23 @@ begin
   end if;
   if batches is not null then perform spillway.count_ends(d, batches, olds, news); end if;
   if keys is null then return result; end if;
-  -- The term is locked, so the response names only some lanes.
+  return result || jsonb_build_object('freed', spillway.free_keys(d, keys));
+end $$;
+
+-- Makes the first row of each ordering key ready. The term is locked, so it returns only some of
+-- their lanes.
+create function spillway.free_keys(d int, keys text[]) returns jsonb language plpgsql as $$
+declare
+  result jsonb;
+begin
   with freed as (
     update spillway.items i set state = 'ready'
     where i.id = any (array(select spillway.first_of_key(d, key) from unnest(keys) key group by key))
       and i.state::text = 'blocked'
     returning i.priority, i.fairness_key, i.ready_at
   )
-  select result || jsonb_build_object('freed', jsonb_agg(jsonb_build_object(
-    'priority', priority, 'key', fairness_key, 'fromUs', spillway.to_us(ready_at))))
+  select jsonb_agg(jsonb_build_object(
+    'priority', priority, 'key', fairness_key, 'fromUs', spillway.to_us(ready_at)))
     into result from (select priority, fairness_key, min(ready_at) as ready_at from freed
       group by priority, fairness_key limit 64) lanes;
   return result;
@@ -252,6 +260,7 @@ end $$;
 create function spillway.write_rare(d int, rare jsonb) returns jsonb language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
+  keys text[];
   batches text[];
   olds spillway.state[];
   news spillway.state[];
@@ -270,10 +279,12 @@ begin
   with discarded as (
     delete from spillway.items i
     where i.id = any (array(select jsonb_array_elements_text(rare -> 'deleted')::bigint))
-    returning i.batch, i.state
+    returning i.batch, i.state, i.ordering_key
   )
-  select array_agg(batch), array_agg(state), array_agg('dead'::spillway.state)
-    into batches, olds, news from discarded where batch is not null and state < 'done';
+  select array_agg(batch), array_agg(state), array_agg('dead'::spillway.state),
+    (select array_agg(ordering_key) from discarded where state < 'done')
+    into batches, olds, news, keys from discarded where batch is not null and state < 'done';
+  if keys is not null then perform spillway.free_keys(d, keys); end if;
   if batches is not null then perform spillway.count_ends(d, batches, olds, news); end if;
   for changed in select * from jsonb_to_recordset(rare -> 'states') as s (sequence bigint) loop
     delete from spillway.records where demand = d and sequence = changed;

@@ -113,24 +113,48 @@ test.each([
   expect([pod.phase, pod.nextDeadlineMs()]).toEqual(["forwarder", atMs]);
 });
 
+/** Fails a statement, and gives the pod the next term. */
+function timeOut({ end }: Rig, nowMs: number, name: string): void {
+  end(nowMs, name);
+  const term = { ...claimed().term, number: nowMs, primarySince: nowMs };
+  end(nowMs, "claim", { ...claimed(), term });
+}
+
+test("a start that times out reads fewer outcomes in the next term", () => {
+  const rig = newPod();
+  rig.tick(1_000);
+  rig.end(1_001, "claim", claimed());
+  timeOut(rig, 12_000, "start");
+  expect(rig.running.get("start")).toMatchObject({ outcomes: { maxItems: 500 } });
+});
+
+test("after a write has timed out, the window takes fewer rows", () => {
+  const rig = primaryPod();
+  fill(rig, new Uint8Array(1), 1_010);
+  const [sequence = 0] = rig.pod.queue?.sequences() ?? [];
+  rig.tick(1_020, { type: "cancel", call: 1, sequence });
+  timeOut(rig, 12_000, "write");
+  rig.end(12_000, "start", started);
+  const lanes = [{ priority: 4, key: "", fromUs: 0 }];
+  rig.end(12_001, "survey", { lanes, overdueIds: [], addIds: [] });
+  expect(rig.running.get("load")).toMatchObject({ lanes: [{ count: 250 }] });
+});
+
 test("a load and a fetch that time out are smaller in the next term, and grow again", () => {
-  const { running, end } = primaryPod();
+  const rig = primaryPod();
+  const { running, end } = rig;
   const overdueIds = Array.from({ length: 500 }, (_, id) => id);
   const found = { lanes: [{ priority: 4, key: "", fromUs: 0 }], overdueIds, addIds: [] };
-  const timeOut = (nowMs: number, name: string) => {
-    end(nowMs, name);
-    const term = { ...claimed().term, number: nowMs, primarySince: nowMs };
-    end(nowMs, "claim", { ...claimed(), term });
-    end(nowMs, "start", started);
-  };
   end(1_003, "survey", found);
   expect(running.get("load")).toMatchObject({ lanes: [{ count: 1_000 }] });
-  timeOut(12_000, "load");
+  timeOut(rig, 12_000, "load");
+  end(12_000, "start", started);
   expect(running.get("survey")).toMatchObject({ maxLanes: 125 });
   end(12_001, "survey", found);
-  expect(running.get("load")).toMatchObject({ lanes: [{ count: 250 }] });
+  expect(running.get("load")).toMatchObject({ lanes: [{ count: 250 }], followers: 500 });
   end(12_002, "load", started);
-  timeOut(23_000, "fetch");
+  timeOut(rig, 23_000, "fetch");
+  end(23_000, "start", started);
   end(23_001, "survey", found);
   expect(running.get("load")).toMatchObject({ lanes: [{ count: 500 }] });
   end(23_002, "load", started);
