@@ -195,7 +195,10 @@ function expectAllKnown(network: Network): void {
 
 const seeds = Array.from({ length: 20 }, (_, i) => i + 1);
 
-describe.each(seeds)("seed %i", (seed) => {
+describe.each(seeds.slice(0, 3))("seed %i", testSeed);
+describe.each(seeds.slice(3))("seed %i", { tags: "slow" }, testSeed);
+
+function testSeed(seed: number): void {
   test("on a healthy network all nodes discover each other within 50 ms of the last start", () => {
     const network = new Network(seed, calm);
     for (let i = 0; i < 8; i++) {
@@ -254,9 +257,9 @@ describe.each(seeds)("seed %i", (seed) => {
     network.run(ttlMs + 10);
     expectAllKnown(network);
   });
-});
+}
 
-test("60 nodes that start at once cause no storm of responses", () => {
+test("60 nodes that start at once cause no storm of responses", { tags: "slow" }, () => {
   const network = new Network(1, { loss: 0, duplication: 0, maxDelayMs: 5 });
   const nodes = Array.from({ length: 60 }, (_, i) => network.boot(`n${i}`));
   network.run(2_000);

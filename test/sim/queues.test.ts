@@ -78,7 +78,9 @@ test("a lease may lapse at a worker that is cut off with a backup that was just 
   expect(runReplicationSimulation(731_341).violation).toBeUndefined();
 });
 
-test("many Demands on a slow connection are copied once, the small ones first", () => {
+test("many Demands on a slow connection are copied once, the small ones first", {
+  tags: "slow",
+}, () => {
   for (const seed of [1, 4]) expect(runManyDemandsSimulation(seed).violation).toBeUndefined();
 });
 

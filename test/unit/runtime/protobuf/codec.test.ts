@@ -124,7 +124,7 @@ describe.each(compiled)("$typeName", ({ schema, codec }) => {
     );
   });
 
-  test("is refused if it is damaged, or read as a valid message", () => {
+  test("is refused if it is damaged, or read as a valid message", { tags: "slow" }, () => {
     const damages = fc.array(fc.tuple(fc.nat(300), fc.nat(255)), { maxLength: 3 });
     fc.assert(
       fc.property(message, damages, (it, changes) => {

@@ -229,7 +229,7 @@ class SmallCluster {
 
 describe("scaling with operator outages and leader changes", () => {
   const seeds = Array.from({ length: 20 }, (_, seed) => seed + 1);
-  test.each(seeds)("seed %i: never removes a busy pod, and converges", (seed) => {
+  const run = (seed: number): void => {
     const cluster = new SmallCluster(seed);
     for (let turn = 0; turn < 2_000; turn += 1) cluster.step(true);
     for (let turn = 0; turn < 1_000; turn += 1) cluster.step(false);
@@ -240,5 +240,7 @@ describe("scaling with operator outages and leader changes", () => {
     const before = cluster.writes;
     for (let turn = 0; turn < 200; turn += 1) cluster.step(false);
     expect(cluster.writes).toBe(before);
-  });
+  };
+  test.each(seeds.slice(0, 2))("seed %i: never removes a busy pod, and converges", run);
+  test.each(seeds.slice(2))("so does seed %i", { tags: "slow" }, run);
 });

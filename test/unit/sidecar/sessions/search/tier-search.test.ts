@@ -112,6 +112,7 @@ test.each([
   ["results", 39, "* GROUPBY 1 @n", "aggregate"],
 ] as const)(
   "a search beyond the limit of %s fails instead of returning a partial result",
+  { tags: "slow" },
   async (name, value, args, type) => {
     const { run } = await start();
     expect(await run(args, type)).toMatchObject({ ok: true });

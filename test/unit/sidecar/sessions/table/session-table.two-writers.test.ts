@@ -55,7 +55,7 @@ function expectAfter(rig: TableRig, first: TableScenario, second: TableScenario)
   expectOthers(rig, { ...first, others, atMs }, first.evicts + second.evicts);
 }
 
-describe("two concurrent changes", () => {
+describe("two concurrent changes", { tags: "slow" }, () => {
   test.each(pairs)(
     "leave the table consistent: $first.name interrupted by $second.name",
     (pair) => {

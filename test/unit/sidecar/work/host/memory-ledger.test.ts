@@ -8,7 +8,7 @@ import { type Pod, ReplicatedPods } from "../../../../support/replicated-pods.ts
 
 const mib = 1_048_576;
 
-describe("with the default limits", () => {
+describe("with the default limits", { tags: "slow" }, () => {
   /** The default session table takes 13 MiB of the container's 576. */
   const limit = chargeLimit({ limitBytes: 563 * mib, heapLimitBytes: 336 * mib });
 
