@@ -126,9 +126,7 @@ export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
     for (let slot = 0; slot < 2 * slots; slot++) void load.workAt(workers[slot % 2] ?? "");
     await inflict(plan, { nodes, database, load, proxies: { a: ways.a.proxy, b: ways.b.proxy } });
     await load.stopAdding();
-    const open = "select from spillway.items where state < 'done' limit 1";
-    const isEmpty = async () => (await database.server.poolOf("shop").query(open)).rowCount === 0;
-    await eventually(isEmpty, { what: "the end of all rows", intervalMs: 500 });
+    await drain(database, plan.print);
   } catch (error) {
     wrong.push(String(error));
   }
@@ -182,6 +180,18 @@ async function inflict(
     const way = primary === "b" ? "through PgBouncer" : "direct";
     const times = `${Date.now() - startMs} ms, all resumed ${standstillMs} ms after its end`;
     plan.print(`${number + 1}: ${name} (${way}), ${times}`);
+  }
+}
+
+/** A busy machine leaves a backlog, which may take long. It must shrink until it is gone. */
+async function drain({ server }: TorturedDatabase, print: PostgresPlan["print"]): Promise<void> {
+  const text = "select count(*)::int from spillway.items where state < 'done'";
+  const openRows = async (): Promise<number> =>
+    (await server.poolOf("shop").query(text)).rows[0].count;
+  print(`${await openRows()} rows are open after the last add`);
+  for (let rows = await openRows(); rows > 0; rows = await openRows()) {
+    const what = `the end of one of ${rows} open rows`;
+    await eventually(async () => (await openRows()) < rows, { what, intervalMs: 500 });
   }
 }
 
