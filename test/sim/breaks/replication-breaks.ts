@@ -61,7 +61,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "renewals-do-not-wait",
     checker: "overlap",
-    firstSeed: 242,
+    firstSeed: 623,
     file: "sidecar/work/queue/held-effects.ts",
     from: "    this.#uncommitted.add(effects, position);",
     to: `const isRenewal = (it) => it.message?.kind.case === "renewed";
