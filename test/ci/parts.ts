@@ -66,8 +66,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
     "npm run torture -- postgres --kills 45",
     "POSTGRES_PROGRAMS=$NEWEST_POSTGRES/bin npm run torture -- postgres --kills 45",
     "npm run torture -- postgres --kills 1 --with-locked-term | grep ': documents-0 stood still'",
-    "npm run torture -- postgres --kills 20 --without-fence" +
-      " | grep -E 'its result was stored|the item .* is (leased|blocked)'",
+    "npm run torture -- postgres --kills 20 --without-fence | grep 'its result was stored'",
     "npm run torture -- postgres --kills 8 --with-broken-keys" +
       " | grep -cE 'wrong: (newest-runs|keep|one-lease),' | grep -x 3",
     "POSTGRES_PROGRAMS=$NEWEST_POSTGRES/bin npm run test:programs -- postgres/ scenarios/postgres",
