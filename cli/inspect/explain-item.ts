@@ -109,7 +109,10 @@ export async function explainItem(
   const sizeBytes = details.item?.checkpointBytes;
   const checkpoint =
     owner && sizeBytes ? await readProgress(owner, { ticket, sizeBytes }, endpointsOf) : undefined;
-  const waits = details.item?.isSleeping ? describeWaits(checkpoint, Date.now()) : undefined;
+  // The parent of a batch wakes often, so the two responses may disagree.
+  const isSleeping =
+    details.item?.isSleeping === true || explained.reasons.some(({ code }) => code === "SLEEPING");
+  const waits = isSleeping ? describeWaits(checkpoint, Date.now()) : undefined;
   const reasons = explained.reasons.map((it) =>
     it.code === "SLEEPING" ? { ...it, message: waits ?? it.message } : it,
   );
