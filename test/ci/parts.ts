@@ -81,8 +81,11 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   // This only checks that the benchmarks run. Their speed on a shared machine means little.
   benchmarks: [
     getKubernetes,
-    ..."table transport sidecar idle work control operator pods sessions redis postgres console"
-      .split(" ")
+    ...[
+      "table transport sidecar idle work workloads",
+      "control operator pods sessions redis postgres console",
+    ]
+      .flatMap((names) => names.split(" "))
       .map((name) => `npm run bench -- ${name} --size small`),
   ],
   cluster: [getKubernetes, "npm run test:cluster"],

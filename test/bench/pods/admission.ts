@@ -6,7 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { ApiClient, type ApiObject } from "../../cluster/api-client.ts";
 import { kubectl } from "../../pods/pod-cluster.ts";
 import { programPod } from "../../pods/program-pods.ts";
-import { quantile } from "./quantile.ts";
+import { quantile } from "../quantile.ts";
 
 /** Times of creating a pod, ms. */
 export interface AdmissionFigures {

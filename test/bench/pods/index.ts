@@ -23,7 +23,7 @@ import { type AdmissionFigures, measureAdmission } from "./admission.ts";
 import { measureFirstThumbnail } from "./first-thumbnail.ts";
 import { measureItems, type Places } from "./items.ts";
 import { processFigures } from "./process-figures.ts";
-import { quantile } from "./quantile.ts";
+import { quantile } from "../quantile.ts";
 import { measureSidecars } from "./sidecars.ts";
 import { measureSmallestSetup } from "./smallest-setup.ts";
 

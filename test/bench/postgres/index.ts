@@ -1,12 +1,10 @@
 /**
- * Question: how fast does a queue in PostgreSQL drain, at what cost to the database, and does a
- * backlog of ten million rows change that?
+ * Question: does a backlog of ten million rows slow a queue in PostgreSQL down? ../workloads compares
+ * it with its rivals.
  * Method: one server with its default settings, so that commits are flushed. Items have 128 bytes,
  * and one worker process has 64 slots. Spillway has the SDK, two sidecars of the Demand and the
- * worker's. In `drain`, rounds visit the systems in turn. Each gets a backlog and a new worker, and
- * is measured after a warm-up. "batches" are the rivals' fastest documented settings, in which a
- * worker holds jobs that it has not started. `backlog` has Spillway alone. `idle` compares sidecars
- * that have no such Demand with those of the last commit without this feature.
+ * worker's. `idle` compares sidecars that have no such Demand with those of the last commit without
+ * this feature.
  * Not asked: a database on another machine, or several workers.
  */
 import { type ChildProcess, spawn } from "node:child_process";
@@ -21,12 +19,10 @@ import { PostgresServer } from "../../support/postgres-server.ts";
 import { buildRevision } from "../../support/releases.ts";
 import { repository } from "../../support/running-folder.ts";
 import { askChild, nextMessage } from "../children.ts";
-import { cpuTimeUs } from "../cpu-time.ts";
 import { benchOf } from "../parts.ts";
 import { type BenchRatio, ratio } from "../report.ts";
 import type { Figures } from "../sessions/part.ts";
 import { startSidecars } from "../sidecars.ts";
-import { fills, slots } from "./systems.ts";
 import type { Seen } from "./worker.ts";
 
 const plans = {
@@ -36,9 +32,9 @@ const plans = {
 type Plan = (typeof plans)["real"];
 
 const baseline = "df885015";
-const nodeNames = ["a", "b", "worker"];
+const slots = 64;
 
-export const runBench = benchOf<Plan>({ drain, backlog, idle }, plans);
+export const runBench = benchOf<Plan>({ backlog, idle }, plans);
 
 /** A server, with Spillway's sidecars on its database `spillway`. */
 async function start(stack: AsyncDisposableStack) {
@@ -52,15 +48,27 @@ async function start(stack: AsyncDisposableStack) {
   });
   stack.defer(() => nodes.remove());
   await nodes.primaryOf("work");
-  return { server, nodes, uri, pool: server.poolOf("spillway") };
+  return { server, nodes, pool: server.poolOf("spillway") };
 }
 
 type Rig = Awaited<ReturnType<typeof start>>;
 
-async function startWorker(system: string, address: string): Promise<ChildProcess & Disposable> {
-  const args = [join(import.meta.dirname, "worker.ts"), system, address];
+/** Inserts the rows that `spillway.add` would write. That would take minutes for ten million. */
+async function fill({ pool }: Rig, count: number): Promise<void> {
+  await pool.query(
+    `insert into spillway.items
+      (id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, request)
+    select nextval('spillway.ids'), (select id from spillway.demands), int8send(n), 'ready', 4,
+      'large', clock_timestamp(), clock_timestamp(), convert_to($1, 'UTF8')
+    from generate_series(1, $2::bigint) n`,
+    [JSON.stringify({ text: "x".repeat(116) }), count],
+  );
+}
+
+async function startWorker(socketPath: string): Promise<ChildProcess & Disposable> {
+  const args = [join(import.meta.dirname, "worker.ts"), socketPath];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "inherit", "ipc"] });
-  await nextMessage(child, system);
+  await nextMessage(child, "a worker");
   return child;
 }
 
@@ -74,59 +82,20 @@ async function workUntil(worker: ChildProcess, count: number, forMs: number): Pr
   }
 }
 
-/** Measures the next `items`, for at most some time. @param pids beside the worker's. */
+/** Measures the next `items`, for at most some time. */
 async function measure(
   { server }: Rig,
   worker: ChildProcess,
-  run: { readonly items: number; readonly forMs: number; readonly pids?: readonly number[] },
+  run: { readonly items: number; readonly forMs: number },
 ) {
-  const pids = [worker.pid ?? 0, ...(run.pids ?? [])];
   const { count: from } = await ask(worker);
-  const [startMs, databaseMs, otherUs] = [performance.now(), server.cpuMs(), cpuTimeUs(pids)];
+  const [startMs, databaseMs] = [performance.now(), server.cpuMs()];
   const count = await workUntil(worker, from + run.items, run.forMs);
   const databaseUs = ((server.cpuMs() - databaseMs) * 1_000) / (count - from);
   return {
-    count,
     perSecond: ((count - from) * 1_000) / (performance.now() - startMs),
     databaseUs,
-    allUs: databaseUs + (cpuTimeUs(pids) - otherUs) / (count - from),
   };
-}
-
-async function drain(plan: Plan, figures: Figures, progress: (line: string) => void) {
-  await using stack = new AsyncDisposableStack();
-  const rig = await start(stack);
-  const { server, nodes } = rig;
-  const missing = new Map<string, number>();
-  for (let round = 0; round <= plan.rounds; round++) {
-    for (const [index, [system, fill]] of Object.entries(fills).entries()) {
-      const isOurs = system === "spillway";
-      // The sidecars outlive their worker, and the first round only warms them up.
-      if (round === 0 && !isOurs) continue;
-      const name = isOurs ? system : `rival${index}`;
-      if (!isOurs && round === 1) await server.poolOf().query(`create database ${name}`);
-      const database = { uri: server.uriOf(name), pool: server.poolOf(name) };
-      await fill(database, missing.get(system) ?? plan.rows);
-      await database.pool.query("vacuum analyze");
-      using worker = await startWorker(system, isOurs ? nodes.socketOf("worker") : database.uri);
-      await workUntil(worker, plan.rows / 10, plan.roundMs);
-      const pids = isOurs ? nodeNames.map((it) => nodes.pidOf(it)) : [];
-      const forMs = round === 0 ? 3 * plan.roundMs : plan.roundMs;
-      const run = await measure(rig, worker, { items: 0.7 * plan.rows, forMs, pids });
-      missing.set(system, run.count);
-      progress(`round ${round}, ${system}: ${Math.round(run.perSecond)} a second`);
-      if (round === 0) continue;
-      figures.add("drain", system, "items/s", run.perSecond);
-      figures.add("drain, CPU in the database", system, "µs/item", run.databaseUs);
-      figures.add("drain, CPU of all processes", system, "µs/item", run.allUs);
-    }
-  }
-  const share = (name: string) =>
-    figures.median(name, "spillway") / figures.median(name, "graphile-worker");
-  return [
-    ratio("drain ÷ graphile-worker", share("drain"), ">= 3"),
-    ratio("CPU in the database ÷ graphile-worker", share("drain, CPU in the database"), "<= 0.15"),
-  ];
 }
 
 async function backlog(plan: Plan, figures: Figures, progress: (line: string) => void) {
@@ -135,11 +104,11 @@ async function backlog(plan: Plan, figures: Figures, progress: (line: string) =>
   const { nodes, pool } = rig;
   const run = async (name: string, rows: number) => {
     progress(name);
-    if (rows > 0) await fills["spillway"]?.(rig, rows);
+    if (rows > 0) await fill(rig, rows);
     // The fill must not be written out during the run.
     await pool.query("vacuum analyze");
     await pool.query("checkpoint");
-    using worker = await startWorker("spillway", nodes.socketOf("worker"));
+    using worker = await startWorker(nodes.socketOf("worker"));
     await workUntil(worker, plan.rows / 10, 60_000);
     const measured = await measure(rig, worker, { items: 0.85 * plan.rows, forMs: 60_000 });
     figures.add(name, "spillway", "items/s", measured.perSecond);
@@ -175,7 +144,7 @@ async function backlog(plan: Plan, figures: Figures, progress: (line: string) =>
 }
 
 async function besideBacklog({ nodes, pool }: Rig, plan: Plan, figures: Figures) {
-  using worker = await startWorker("spillway", nodes.socketOf("worker"));
+  using worker = await startWorker(nodes.socketOf("worker"));
   await workUntil(worker, plan.rows / 10, 60_000);
   const small = "commit to start of a small tenant";
   for (let round = 0; round < 10 * plan.rounds; round++) {

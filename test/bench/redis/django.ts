@@ -7,7 +7,7 @@ import { django } from "../../frameworks/frameworks.ts";
 import { installApp } from "../../frameworks/install.ts";
 import { startReplica } from "../../frameworks/replica.ts";
 import { Visitor } from "../../frameworks/visitor.ts";
-import { quantile } from "../pods/quantile.ts";
+import { quantile } from "../quantile.ts";
 import { ratio } from "../report.ts";
 import type { Part } from "../sessions/part.ts";
 import { type Plan, type Server, startServers } from "./servers.ts";

@@ -5,7 +5,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Redis } from "ioredis";
-import { quantile } from "../pods/quantile.ts";
+import { quantile } from "../quantile.ts";
 import { ratio } from "../report.ts";
 import { forEachIndex } from "../sessions/load.ts";
 import { activeId, type Part, sessionValue } from "../sessions/part.ts";

@@ -21,13 +21,12 @@ const cases = [
   { requests: "Express, users stay at one replica", isSticky: true, goal: ">= 1.1" },
 ] as const;
 
-/** The rate and the CPU time of a whole application, beside connect-redis. */
-export const measureExpress: Part = async (plan, figures, progress) => {
-  await using fleet = await Fleet.start({ fronts: 2 });
+/** Starts both apps, and warms each up with this many requests. */
+export async function startApps(stack: AsyncDisposableStack, warmCalls: number) {
+  const fleet = stack.use(await Fleet.start({ fronts: 2 }));
   await fleet.connect(0);
   const sidecars = sdkClient(fleet, await fleet.connect(1)).pids;
   const redis = await startRedis((port, folder) => ["--port", String(port), "--dir", folder]);
-  await using stack = new AsyncDisposableStack();
   stack.defer(() => redis.close());
   const [ours, theirs] = [stack.use(new App(sidecars)), stack.use(new App({ server: redis.pids }))];
   for (const { socketPath, tier } of [fleet.sidecarOf(0), fleet.sidecarOf(1)]) {
@@ -37,9 +36,16 @@ export const measureExpress: Part = async (plan, figures, progress) => {
   const apps = Object.entries({ spillway: ours, "connect-redis": theirs });
   // Only one request in 20 warms the path of a write, so the users begin by filling their carts.
   for (const [, app] of apps) {
-    await forEachIndex(plan.warmCalls / 2, inFlight, () => app.request(2));
-    await forEachIndex(plan.warmCalls / 2, inFlight, () => app.request(requestsPerWrite));
+    await forEachIndex(warmCalls / 2, inFlight, () => app.request(2));
+    await forEachIndex(warmCalls / 2, inFlight, () => app.request(requestsPerWrite));
   }
+  return { fleet, ours, theirs, apps };
+}
+
+/** The rate and the CPU time of a whole application, beside connect-redis. */
+export const measureExpress: Part = async (plan, figures, progress) => {
+  await using stack = new AsyncDisposableStack();
+  const { ours, theirs, apps } = await startApps(stack, plan.warmCalls);
   progress(`warm: ${JSON.stringify({ ...ours.pids, rival: theirs.pids["replicas"] })}`);
   const load = { inFlight, durationMs: plan.durationMs };
   for (const { requests, isSticky } of cases) {
@@ -78,6 +84,7 @@ interface User {
 /** The replicas of one app, and its users. */
 class App {
   wrongCarts = 0;
+  readonly ports: number[] = [];
   readonly #backend: Pids;
   readonly #replicas: ChildProcess[] = [];
   readonly #pools: Pool[] = [];
@@ -102,6 +109,7 @@ class App {
     const child = fork(new URL("./express-process.ts", import.meta.url), args, { env });
     this.#replicas.push(child);
     const port = await nextMessage<number>(child, "an Express app");
+    this.ports.push(port);
     this.#pools.push(new Pool(`http://127.0.0.1:${String(port)}`));
   }
 

@@ -1,4 +1,5 @@
-/** Keeps a number of calls in flight, and measures them. */
+/** Makes calls at a rate, or keeps a number of them in flight, and measures them. */
+import { setTimeout as delay } from "node:timers/promises";
 
 /** The size of a load. */
 export interface Load {
@@ -38,6 +39,31 @@ export async function measureLoad(
     perSecond,
     medianMs: tookMs[Math.floor(tookMs.length / 2)] ?? Number.NaN,
   };
+}
+
+export interface Rate {
+  readonly perSecond: number;
+  readonly durationMs: number;
+}
+
+/**
+ * Calls with random gaps, as independent users do, and never waits for an earlier call.
+ * @returns the time of each call, ms.
+ */
+export async function atRate(
+  { perSecond, durationMs }: Rate,
+  call: (index: number) => Promise<unknown>,
+): Promise<number[]> {
+  const calls: Promise<number>[] = [];
+  const endMs = performance.now() + durationMs;
+  const gapMs = (): number => (-1_000 * Math.log(1 - Math.random())) / perSecond;
+  for (let dueMs = performance.now(); dueMs < endMs; dueMs += gapMs()) {
+    const waitMs = dueMs - performance.now();
+    if (waitMs > 0) await delay(waitMs);
+    const startMs = performance.now();
+    calls.push(call(calls.length).then(() => performance.now() - startMs));
+  }
+  return Promise.all(calls);
 }
 
 /** Calls `call` with 0 … `count` - 1, at most `inFlight` at a time. */

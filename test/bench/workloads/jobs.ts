@@ -1,0 +1,70 @@
+/**
+ * The default queue beside BullMQ, whose Redis has no replica, no TLS and no disk. Jobs are JSON.
+ * The part `slots` drains jobs that sleep. The part `sizes` adds and drains jobs that do nothing.
+ */
+import { ratio } from "../report.ts";
+import type { Figures, Part } from "../sessions/part.ts";
+import { type QueueSystem, startRival, startSpillways } from "./queue-system.ts";
+import { addRoundTrip } from "./round-trip.ts";
+import { inRounds, type Plan } from "./rounds.ts";
+
+/** The mean is 17 ms. The longest outlasts the time for which a leased job may wait for a slot. */
+const varyingMs = [4, 12, 2, 30, 7, 1, 18, 5, 80, 9];
+
+const sleeps = [
+  { title: "+1 ms: jobs of 10 ms, one slot", slots: 1, runsMs: [10], count: 80 },
+  { title: "+1 ms: jobs of 1 to 80 ms, one slot", slots: 1, runsMs: varyingMs, count: 60 },
+  { title: "+1 ms: jobs of 1 to 80 ms, 8 slots", slots: 8, runsMs: varyingMs, count: 400 },
+] as const;
+
+const backlogs = [
+  { size: "128 bytes", sizeBytes: 128, count: 15_000 },
+  { size: "5 KB", sizeBytes: 5_000, count: 5_000 },
+  { size: "50 KB", sizeBytes: 50_000, count: 1_000 },
+] as const;
+
+async function start(stack: AsyncDisposableStack): Promise<QueueSystem[]> {
+  return [...(await startSpillways(stack, "Replicated")), await startRival(stack, "bullmq")];
+}
+
+function besideBullMq(figures: Figures, title: string, least: number) {
+  const share = figures.median(title, "spillway") / figures.median(title, "bullmq");
+  return ratio(`${title} ÷ BullMQ`, share, `>= ${least}`);
+}
+
+export const slots: Part<Plan> = async (plan, figures) => {
+  await using stack = new AsyncDisposableStack();
+  const systems = await start(stack);
+  // Jobs that sleep are too few to warm the processes up.
+  for (const system of systems) {
+    await system.ask("fill", { count: plan.share * 10_000, sizeBytes: 128 });
+    await system.ask("drain", { count: plan.share * 10_000, slots: 4 });
+  }
+  stack.use(await addRoundTrip(1, figures));
+  await inRounds({ ...plan, warmRounds: 0 }, figures, systems, async (system, own) => {
+    for (const { title, ...backlog } of sleeps) {
+      const count = plan.share * backlog.count;
+      await system.ask("fill", { count, sizeBytes: 128 });
+      await system.measureRate(own, title, "drain", { ...backlog, count });
+    }
+  });
+  for (const system of systems) await system.ask("work", { slots: 64 });
+  const trickle = { perSecond: 300, durationMs: plan.share * 1_500, queues: 1 };
+  await inRounds(plan, figures, systems, (system, own) =>
+    system.measureWaits(own, "+1 ms: add to start", trickle),
+  );
+  return [besideBullMq(figures, sleeps[0].title, 1)];
+};
+
+export const sizes: Part<Plan> = async (plan, figures) => {
+  await using stack = new AsyncDisposableStack();
+  const systems = await start(stack);
+  for (const { size, sizeBytes, count: usual } of backlogs) {
+    const count = plan.share * usual;
+    await inRounds(plan, figures, systems, async (system, own) => {
+      await system.measureRate(own, `bulk add of ${size}`, "fill", { count, sizeBytes });
+      await system.measureRate(own, `drain of ${size}`, "drain", { count, slots: 16 });
+    });
+  }
+  return [besideBullMq(figures, "drain of 50 KB", 0.7)];
+};

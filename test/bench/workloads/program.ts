@@ -1,0 +1,78 @@
+/** `program.ts CLIENT SETUP` is a producer or a worker. It runs the commands of its parent. */
+import { randomBytes } from "node:crypto";
+import { setTimeout as delay } from "node:timers/promises";
+import { eventually } from "../../support/eventually.ts";
+import { atRate, type Rate } from "../sessions/load.ts";
+import { type ClientName, type ClientSetup, clients, type Job } from "./clients.ts";
+
+/** One call adds at most this much. */
+const page = { jobs: 1_000, bytes: 4e6 } as const;
+
+const setup = JSON.parse(process.argv[3] ?? "") as ClientSetup;
+const client = await clients[process.argv[2] as ClientName](setup);
+const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
+const waitsMs: number[] = [];
+
+/** Its JSON has this size. It is random, so that no store can compress it much. */
+function jobOf(sizeBytes: number): Job {
+  const length = sizeBytes - JSON.stringify({ text: "" }).length;
+  return { text: randomBytes(length).toString("base64").slice(0, length) };
+}
+
+const commands = {
+  /** Adds jobs to the first queue. @returns the jobs per second. */
+  async fill({ count, sizeBytes }: { count: number; sizeBytes: number }): Promise<number> {
+    const [job, startMs] = [jobOf(sizeBytes), nowMs()];
+    const pageJobs = Math.min(page.jobs, Math.ceil(page.bytes / sizeBytes));
+    for (let left = count; left > 0; left -= pageJobs) {
+      const others = Array<Job>(Math.min(left, pageJobs) - 1).fill(job);
+      await client.add(setup.queues[0] ?? "", [job, ...others]);
+    }
+    return (1_000 * count) / (nowMs() - startMs);
+  },
+
+  /**
+   * Runs a new worker. Its jobs sleep for the times of `runsMs` in turn.
+   * @returns the jobs per second after the first tenth.
+   */
+  async drain(backlog: { count: number; slots: number; runsMs?: readonly number[] | undefined }) {
+    const { count, slots, runsMs } = backlog;
+    const [last, skipped] = [Promise.withResolvers<number>(), Math.ceil(count / 10)];
+    let [started, ended, startMs] = [0, 0, 0];
+    const stop = await client.work(slots, async () => {
+      if (runsMs !== undefined) await delay(runsMs[started++ % runsMs.length]);
+      if (++ended === skipped) startMs = nowMs();
+      if (ended === count) last.resolve(nowMs());
+    });
+    const endMs = await last.promise;
+    await stop();
+    return (1_000 * (count - skipped)) / (endMs - startMs);
+  },
+
+  /** Starts a worker that stays, and notes how long its jobs have waited. */
+  async work({ slots }: { slots: number }): Promise<void> {
+    await client.work(slots, async ({ addedAtMs = NaN }) => void waitsMs.push(nowMs() - addedAtMs));
+  },
+
+  /** Adds single jobs to the first `queues` queues in turn. @returns the time of each add. */
+  trickle({ queues, ...rate }: Rate & { queues: number }): Promise<number[]> {
+    const job = jobOf(100);
+    return atRate(rate, (index) =>
+      client.add(setup.queues[index % queues] ?? "", [{ ...job, addedAtMs: nowMs() }]),
+    );
+  },
+
+  /** @returns the times from add to start, when that many jobs have started. */
+  async takeWaits({ count }: { count: number }): Promise<number[]> {
+    await eventually(() => waitsMs.length >= count, { what: "the start of all jobs" });
+    return waitsMs.splice(0);
+  },
+};
+
+export type Commands = typeof commands;
+
+process.on("disconnect", () => process.exit(0));
+process.on("message", ({ name, input }: { name: keyof Commands; input: never }) => {
+  void commands[name](input).then((output) => process.send?.(output ?? null));
+});
+process.send?.("ready");

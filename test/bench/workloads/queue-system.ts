@@ -1,0 +1,166 @@
+/** A queue under test: a producer, a worker, and the sidecars or the server between them. */
+import { type ChildProcess, execFileSync, fork, spawn } from "node:child_process";
+import { join } from "node:path";
+import { apiVersion } from "../../../resources/index.ts";
+import { eventually } from "../../support/eventually.ts";
+import type { Json } from "../../support/manifests.ts";
+import { PostgresServer } from "../../support/postgres-server.ts";
+import { repository } from "../../support/running-folder.ts";
+import { socketCall } from "../../support/socket-client.ts";
+import { askChild, nextMessage } from "../children.ts";
+import { idleCpuTimeUs } from "../cpu-time.ts";
+import { quantile } from "../quantile.ts";
+import type { Figures } from "../sessions/part.ts";
+import { startSidecars } from "../sidecars.ts";
+import { bullSystem } from "../work/bull.ts";
+import type { Spawn } from "../work/system.ts";
+import type { ClientName, ClientSetup } from "./clients.ts";
+import type { Commands } from "./program.ts";
+
+type Input<Name extends keyof Commands> = Parameters<Commands[Name]>[0];
+
+const quiet: Spawn = (command, args) => spawn(command, args, { stdio: "ignore" });
+
+interface Parts {
+  readonly producer: ChildProcess;
+  readonly worker: ChildProcess;
+  /** Those of its sidecars, or of its Redis. */
+  readonly pids: readonly number[];
+  readonly database: PostgresServer | undefined;
+}
+
+export class QueueSystem {
+  readonly name: string;
+  readonly #parts: Parts;
+
+  constructor(name: string, parts: Parts) {
+    this.name = name;
+    this.#parts = parts;
+  }
+
+  /** The CPU time so far of all its processes, and of the database among them. */
+  get cpuUs(): { readonly all: number; readonly database: number } {
+    const { producer, worker, pids, database: server } = this.#parts;
+    const database = 1_000 * (server?.cpuMs() ?? 0);
+    const others = idleCpuTimeUs([producer.pid ?? 0, worker.pid ?? 0, ...pids]);
+    return { all: database + others, database };
+  }
+
+  ask<Name extends keyof Commands>(name: Name, input: Input<Name>) {
+    const program = this.#parts[name === "fill" || name === "trickle" ? "producer" : "worker"];
+    return askChild<Awaited<ReturnType<Commands[Name]>>>(program, { name, input }, this.name);
+  }
+
+  /** The plans of the rivals depend on statistics. */
+  async analyze(): Promise<void> {
+    await this.#parts.database?.poolOf().query("vacuum analyze");
+  }
+
+  async measureRate<Name extends "fill" | "drain">(
+    figures: Figures,
+    title: string,
+    name: Name,
+    input: Input<Name>,
+  ): Promise<void> {
+    const before = this.cpuUs;
+    figures.add(title, this.name, "jobs/s", await this.ask(name, input));
+    const { all, database } = this.cpuUs;
+    figures.add(`${title}, CPU`, this.name, "µs/job", (all - before.all) / input.count);
+    if (this.#parts.database === undefined) return;
+    const databaseUs = (database - before.database) / input.count;
+    figures.add(`${title}, CPU in the database`, this.name, "µs/job", databaseUs);
+  }
+
+  /** Measures the time from the call of an add to the start of its job. A worker must run. */
+  async measureWaits(figures: Figures, title: string, input: Input<"trickle">): Promise<void> {
+    const beforeUs = this.cpuUs.all;
+    const { length: count } = await this.ask("trickle", input);
+    const waitsMs = await this.ask("takeWaits", { count });
+    figures.add(`${title}, p50`, this.name, "ms", quantile(waitsMs, 0.5));
+    figures.add(`${title}, p99`, this.name, "ms", quantile(waitsMs, 0.99));
+    figures.add(`${title}, CPU`, this.name, "µs/job", (this.cpuUs.all - beforeUs) / count);
+  }
+}
+
+/** Starts BullMQ on one Redis without a replica, or another rival on a PostgreSQL of its own. */
+export async function startRival(stack: AsyncDisposableStack, name: ClientName, queueCount = 1) {
+  const redis = name === "bullmq" ? await bullSystem.prepare(quiet) : undefined;
+  stack.defer(() => redis?.close());
+  const database = redis ? undefined : await startDatabase(stack);
+  const address = database?.uriOf() ?? `redis://127.0.0.1:${redis?.setup.port}`;
+  const start = () => startProgram(stack, name, { address, queues: queueNames(queueCount) });
+  const [producer, worker] = [await start(), await start()];
+  return new QueueSystem(name, { producer, worker, database, pids: redis?.pids ?? [] });
+}
+
+/**
+ * Starts this checkout, and that of `BEFORE`. Each has two pods of its Demands, and a worker's. The
+ * producer is at the pod that is not the primary of the first Demand.
+ */
+export async function startSpillways(
+  stack: AsyncDisposableStack,
+  durability: "Replicated" | "Postgres",
+  queueCount = 1,
+): Promise<QueueSystem[]> {
+  const checkouts = { spillway: repository, before: process.env["BEFORE"] };
+  const queues = queueNames(queueCount);
+  const systems: QueueSystem[] = [];
+  for (const [name, checkout] of Object.entries(checkouts)) {
+    if (checkout === undefined) continue;
+    const database = durability === "Postgres" ? await startDatabase(stack) : undefined;
+    const schema = [join(checkout, "dist/cli/main.js"), "postgres", "schema"];
+    await database?.run("postgres", String(execFileSync(process.execPath, schema)));
+    const sidecars = await startSidecars(quiet, {
+      programs: ["worker", "web-a", "web-b"],
+      manifests: queues.flatMap((it) => manifestsOf(it, durability)),
+      postgresUri: database?.uriOf(),
+      hasDefaultLimit: true,
+      checkout,
+    });
+    stack.defer(() => sidecars.close());
+    const [workers = "", ...producers] = sidecars.socketPaths;
+    const start = (address: string) =>
+      startProgram(stack, "spillway", { address, queues, checkout });
+    const producer = await start(await eventually(() => otherThanPrimary(producers)));
+    const parts = { producer, worker: await start(workers), database, pids: sidecars.pids };
+    systems.push(new QueueSystem(name, parts));
+  }
+  return systems;
+}
+
+function queueNames(length: number): string[] {
+  return Array.from({ length }, (_, index) => `queue-${index}`);
+}
+
+function manifestsOf(name: string, durability: string): Json[] {
+  const manifest = (kind: string, values: readonly string[], spec: Json) => {
+    const selector = { matchExpressions: [{ key: "app", operator: "In", values }] };
+    const contract = { json: name };
+    return { apiVersion, kind, metadata: { name }, spec: { contract, selector, ...spec } };
+  };
+  return [
+    manifest("Demand", ["web-a", "web-b"], { queue: { durability } }),
+    manifest("Capability", ["worker"], { concurrency: 64 }),
+  ];
+}
+
+async function otherThanPrimary(socketPaths: readonly string[]): Promise<string | undefined> {
+  for (const socketPath of socketPaths) {
+    const { text } = await socketCall(socketPath, { path: "/v1/demands/queue-0" });
+    const { role, isRedundant } = JSON.parse(text).replication ?? {};
+    if (role === "primary" && isRedundant) return socketPaths.find((it) => it !== socketPath);
+  }
+  return undefined;
+}
+
+/** It has the default settings, so its commits are flushed. */
+async function startDatabase(stack: AsyncDisposableStack): Promise<PostgresServer> {
+  return stack.adopt(await PostgresServer.start({}), (it) => it.remove());
+}
+
+async function startProgram(stack: AsyncDisposableStack, name: ClientName, setup: ClientSetup) {
+  const child = fork(join(import.meta.dirname, "program.ts"), [name, JSON.stringify(setup)]);
+  stack.defer(() => void child.kill("SIGKILL"));
+  await nextMessage(child, name);
+  return child;
+}
