@@ -310,6 +310,29 @@ function functionsByKind<Req, Res>(
   throw new SdkError("INVALID_OPTION", message);
 }
 
+const readSignal = Symbol("signal");
+const readCursor = Symbol("cursor");
+
+/**
+ * All contexts share these getters. V8 puts those of an object literal into the old generation, where
+ * they would keep each attempt and its payload alive until a major collection.
+ */
+const getters = { signal: getterOf(readSignal), cursor: getterOf(readCursor) };
+
+function getterOf(key: symbol): PropertyDescriptor {
+  function get(this: Record<symbol, () => unknown>): unknown {
+    return this[key]?.();
+  }
+  return { get, enumerable: true, configurable: true };
+}
+
+type PlainContext = Omit<WorkContext, keyof typeof getters> & Record<symbol, () => unknown>;
+
+function addGetters(context: PlainContext): asserts context is PlainContext & WorkContext {
+  Object.defineProperty(context, "signal", getters.signal);
+  Object.defineProperty(context, "cursor", getters.cursor);
+}
+
 /** @param stepsOf creates the steps at their first use, because most items have none. */
 function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
   const {
@@ -323,10 +346,7 @@ function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
     deadlineMs,
     traceparent,
   } = attempt.item;
-  return {
-    get signal() {
-      return attempt.signal;
-    },
+  const context: PlainContext = {
     attempt: number,
     isLastAttempt: checkpoint === undefined ? isLastAttempt : stepsOf().isLastAttempt,
     holds,
@@ -339,16 +359,17 @@ function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
       attempt.heartbeat(progress && truncate(progress, apiLimits.progressLength)),
     kind: attempt.item.kind,
     batchId: attempt.item.batch,
-    get cursor() {
-      return stepsOf().cursor;
-    },
     save: (cursor) => stepsOf().save(cursor),
     step: (name, work) => stepsOf().step(name, work),
     sleep: (name, until) => stepsOf().sleep(name, until),
     snooze: (until) => stepsOf().snooze(until),
     batch: (name: string, demand: object, source: unknown, options: unknown = {}) =>
       runBatch(stepsOf(), { name, demand, source, options }),
+    [readSignal]: () => attempt.signal,
+    [readCursor]: () => stepsOf().cursor,
   };
+  addGetters(context);
+  return context;
 }
 
 function errorCodeOf(settlement: Settlement): string | undefined {
