@@ -191,6 +191,49 @@ timedRule(
   },
 );
 
+rule("adds keep their order among repeats, keys and conflicts in one call", async (table) => {
+  for (const isCareful of [false, true]) {
+    const keyed = (digest: string) => ({ digest, options: { idempotencyKey: `${isCareful}` } });
+    const [ordered, repeated] = [{ options: { orderingKey: "k" } }, { receipt: `${isCareful}` }];
+    const add = (...all: object[]) => table.rows("add_all", described(...all), request, isCareful);
+    const [old] = await add(repeated);
+    const later = { options: { delayMs: hourMs, uniqueKey: "u" } };
+    const rows = await add(ordered, repeated, keyed("a"), keyed("b"), later, keyed("a"), ordered);
+    const states = "ready ready ready conflict delayed ready ready";
+    expect(rows.map(({ state }) => state)).toEqual(states.split(" "));
+    expect([rows[1], rows[5]]).toEqual([old, rows[2]]);
+    const stored = await table.column("items", "jsonb_build_object('id', id, 'secret', secret)");
+    expect([old, rows[0], rows[2], rows[4], rows[6]]).toMatchObject(stored.slice(-5));
+  }
+  const isInOrder = "rank() over (order by ready_at, id) = rank() over (order by id)";
+  await table.update("items", "ready_at = recorded_at", "unique_key is not null");
+  expect(await table.column("items", isInOrder)).not.toContain(false);
+  expect(await table.column("items", "position = id")).not.toContain(false);
+});
+
+rule("a poll names a Demand exactly if a survey has something to do", async (table, queue) => {
+  const [past, future] = [ago("1 s"), ago("-1 hour")];
+  const id = await table.add();
+  await table.add("priority => 9, delay => '1 hour'");
+  const cases = {
+    "state = 'ready'": true,
+    "state = 'unmerged'": true,
+    "state = 'blocked'": false,
+    [`deadline_at = ${past}`]: true,
+    "state = 'leased'": false,
+    [`state = 'delayed', state_at = ${future}, deadline_at = ${future}`]: false,
+    [`state_at = ${past}, priority = 0`]: true,
+    "priority = 9": true,
+    "unserved_kind = '*'": true,
+    "state = 'dead'": false,
+  };
+  for (const [change, hasWork] of Object.entries(cases)) {
+    await table.update("items", change, `id = ${id}`);
+    const [{ poll }] = await queue.sql("select spillway.poll($1)", [0, table.id]);
+    expect(poll, change).toEqual(hasWork ? [table.id] : []);
+  }
+});
+
 rule("only an open or a dead row keeps its request", async (table) => {
   const states = ["ready", "delayed", "leased", "dead", "done", "cancelled", "expired"];
   for (const _ of states) await table.add();

@@ -2,7 +2,7 @@
  * Gives the database of a folder its schema. Elsewhere a person does that. It also registers the
  * Demands, so that a program can add in SQL as soon as it starts.
  */
-import { realTimers } from "../../../runtime/index.ts";
+import { realClock, realTimers } from "../../../runtime/index.ts";
 import { parseDurationMs } from "../../../runtime/pure/duration-format.ts";
 import { Database, DatabaseError, schemaSql } from "../../../sidecar/work/postgres/index.ts";
 import type { LoadedFolder } from "../load/load-folder.ts";
@@ -35,7 +35,10 @@ interface Ownership {
 /** @throws {LocalError} `APPS_INVALID` if the database that apps.yaml names cannot be used. */
 export async function prepareDatabase({ postgres, folder, demands }: LoadedFolder): Promise<void> {
   if (postgres === undefined) return;
-  const database = new Database(postgres, folder.namespace, realTimers);
+  const database = new Database(postgres, folder.namespace, {
+    clock: realClock,
+    timers: realTimers,
+  });
   try {
     await ensureSchema(database);
     for (const { resource } of demands) {

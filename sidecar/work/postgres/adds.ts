@@ -8,6 +8,7 @@ import type { Clock } from "../../../runtime/pure/ports.ts";
 import { type ItemState, itemStates } from "../core/item.ts";
 import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
 import { StatementSize } from "../window/index.ts";
+import type { Inserted } from "./database.ts";
 import type { DemandTable } from "./demand-table.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
@@ -20,6 +21,9 @@ const pendingLimits = { adds: 9_000, bytes: 64 * 1_048_576 } as const;
 /** An add that is not committed in this time is refused. */
 const timeoutMs = 20_000;
 const retryMs = 250;
+
+/** Adds wait this long for an open transaction that has one of their keys. */
+const lockWaitMs = 1_000;
 
 export type Added = WorkResult<{ readonly ticket: string; readonly state: ItemState }>;
 
@@ -37,12 +41,6 @@ interface PendingAdd extends RowAdd {
   readonly resolve: (added: Added) => void;
   /** A statement with it may have been committed. */
   mayExist: boolean;
-}
-
-interface Inserted {
-  readonly id: number | null;
-  readonly secret: Buffer | null;
-  readonly state: string;
 }
 
 export class Adds {
@@ -145,9 +143,13 @@ export class Adds {
       const { id } = await table.registration();
       const requests = Buffer.concat(batch.map(({ request }) => request));
       isSent = true;
-      const rows = await table.database.adds.query<Inserted>(
-        "select * from spillway.add_all($1, $2, $3, $4)",
+      const share = Math.max(
+        batch.length / this.#size.of(batchLimits.adds),
+        requests.length / this.#size.of(batchLimits.bytes),
+      );
+      const rows = await table.database.shared.add.call(
         [id, describeAdds(batch), requests, isCareful],
+        isCareful ? { share: 1 } : { share, lockWaitMs },
       );
       for (const [index, add] of batch.entries()) this.#end(add, this.#resultOf(rows[index], add));
       return undefined;

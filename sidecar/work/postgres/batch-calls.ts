@@ -9,8 +9,9 @@ import { ancestorKeyRefusal, batchTooLarge } from "../queue/batch-calls.ts";
 import { optionsOfAdd, pageBytes } from "../queue/item-validation.ts";
 import { rowIdOf } from "../window/index.ts";
 import { describeAdds } from "./adds.ts";
-import { callOf, type DemandTable } from "./demand-table.ts";
+import type { DemandTable } from "./demand-table.ts";
 import { DatabaseError } from "./problems.ts";
+import { callOf } from "./shared-calls.ts";
 
 const pendingLimits = { calls: 1_000, bytes: 64 * 1_048_576 } as const;
 

@@ -1,6 +1,7 @@
 import { connect } from "node:net";
 import type { Client, QueryResultRow } from "pg";
 import type { Timers } from "../../../runtime/index.ts";
+import type { Clock } from "../../../runtime/pure/ports.ts";
 import { type AddressFiles, readAddress } from "./address.ts";
 import { DatabaseError, databaseErrorOf } from "./problems.ts";
 
@@ -10,14 +11,24 @@ const idleTimeoutMs = 30_000;
 /** Ids and times fit into a number. */
 const bigintType = 20;
 
+export interface Time {
+  readonly clock: Clock;
+  readonly timers: Timers;
+}
+
+export interface Query {
+  readonly text: string;
+  readonly values: unknown[] | undefined;
+}
+
 /**
  * One connection, which is opened when it is needed. Its statements run one after the other. Each
  * is unnamed and leaves no state behind, so PgBouncer's transaction mode works, and a frozen pod
  * leaves no transaction open. A statement must qualify every name, and schema.ts says why.
  */
 export class Connection {
+  readonly time: Time;
   readonly #files: AddressFiles;
-  readonly #timers: Timers;
   readonly #timeoutMs: number;
   readonly #onDial: (place: string) => void;
   #client: Client | undefined;
@@ -28,15 +39,10 @@ export class Connection {
   #cancelTimer: () => void = () => undefined;
   #isClosed = false;
 
-  constructor(
-    files: AddressFiles,
-    timers: Timers,
-    timeoutMs: number,
-    onDial: (place: string) => void,
-  ) {
+  constructor(files: AddressFiles, time: Time, timeoutMs: number, onDial: (place: string) => void) {
     this.#onDial = onDial;
     this.#files = files;
-    this.#timers = timers;
+    this.time = time;
     this.#timeoutMs = timeoutMs;
   }
 
@@ -47,11 +53,16 @@ export class Connection {
 
   /** @throws {DatabaseError}. The statement may still be committed. */
   query<Row extends QueryResultRow>(text: string, values?: readonly unknown[]): Promise<Row[]> {
+    return this.queryLate(() => ({ text, values: values && [...values] }));
+  }
+
+  /** The same, but the statement is made only when those before it have ended. */
+  queryLate<Row extends QueryResultRow>(make: () => Query): Promise<Row[]> {
     const earlier = this.#failure;
     const rows = this.#last.then(() => {
       // Those that have waited behind a timeout do not each wait for one of their own.
       if (this.#failure !== undefined && this.#failure !== earlier) throw this.#failure;
-      return this.#run<Row>(text, values && [...values]);
+      return this.#run<Row>(make());
     });
     this.#last = rows.catch(() => undefined);
     return rows;
@@ -72,21 +83,21 @@ export class Connection {
     this.#disconnect();
   }
 
-  async #run<Row extends QueryResultRow>(text: string, values?: unknown[]): Promise<Row[]> {
+  async #run<Row extends QueryResultRow>({ text, values }: Query): Promise<Row[]> {
     this.#cancelTimer();
     try {
       const client = this.#client ?? (await this.#connect());
       return (await client.query<Row>(text, values)).rows;
     } catch (cause) {
       const error = databaseErrorOf(cause, this.#place);
-      if (error.code === "FENCED" || error.code === "BUSY") throw error;
+      if (error.isRefusal) throw error;
       if (this.#client !== undefined && /read timeout/.test(String(cause))) cancel(this.#client);
       this.#disconnect();
       this.#failure = error;
       throw error;
     } finally {
       if (this.#client !== undefined) {
-        this.#cancelTimer = this.#timers.after(idleTimeoutMs, () => this.#disconnect());
+        this.#cancelTimer = this.time.timers.after(idleTimeoutMs, () => this.#disconnect());
       }
     }
   }

@@ -1,10 +1,13 @@
 /** The one database of a pod. It has four connections, so that no kind of work holds up another. */
-import type { Timers } from "../../../runtime/index.ts";
-import type { ResultOf } from "../window/index.ts";
+import type { Lane, ResultOf } from "../window/index.ts";
 import type { AddressFiles } from "./address.ts";
-import { Connection } from "./connection.ts";
+import { Connection, type Time } from "./connection.ts";
+import { Polls } from "./polls.ts";
 import { applySchema, DatabaseError } from "./problems.ts";
+import { columnNames, type Columns } from "./rows.ts";
 import { schemaVersion } from "./schema.ts";
+import { shareFunction, shareStatement } from "./shared-calls.ts";
+import type { EndedCounts, LabelCounts, WaitingCounts } from "./upkeep.ts";
 
 const timeoutMs = 10_000;
 /** A count reads every row of its states. */
@@ -26,6 +29,20 @@ interface Claimed {
   readonly remainingMs: number;
 }
 
+export interface Inserted {
+  readonly id: number | null;
+  readonly secret: Buffer | null;
+  readonly state: string;
+}
+
+/** The id of a spare row, and its secret in hex. */
+export type Spare = readonly [number, string];
+
+interface Written {
+  readonly spareRows?: readonly Spare[];
+  readonly freed?: readonly Lane[] | null;
+}
+
 interface Server {
   readonly release: number;
   readonly encoding: string;
@@ -40,27 +57,22 @@ export class Database {
   readonly rows: Connection;
   /** For counts, lists and retention. */
   readonly upkeep: Connection;
-  readonly claims: Batches<Claimed | null>;
-  readonly surveys: Batches<ResultOf<"survey">>;
+  readonly shared: ReturnType<typeof sharedCallsOf>;
+  readonly polls: Polls;
   readonly #polls: Connection;
   readonly #owner: string;
 
   /** @param owner the namespace or project. The Demands of another owner are refused. */
-  constructor(files: AddressFiles, owner: string, timers: Timers) {
+  constructor(files: AddressFiles, owner: string, time: Time) {
     this.#owner = owner;
     // When one connection finds a new address, the others must not stay with the old server.
     const moveAll = (place: string): void => this.#all.forEach((it) => it.moveTo(place));
-    this.adds = new Connection(files, timers, timeoutMs, moveAll);
-    this.rows = new Connection(files, timers, timeoutMs, moveAll);
-    this.#polls = new Connection(files, timers, timeoutMs, moveAll);
-    this.upkeep = new Connection(files, timers, upkeepTimeoutMs, moveAll);
-    this.claims = new Batches(
-      this.rows,
-      `select pg_catalog.jsonb_agg(spillway.claim(id, node, incarnation, term, "mayTake")) as results
-        from pg_catalog.jsonb_to_recordset($1)
-          as c (id int, node pg_catalog.text, incarnation bigint, term bigint, "mayTake" boolean)`,
-    );
-    this.surveys = new Batches(this.#polls, "call spillway.survey_all($1, null)");
+    this.adds = new Connection(files, time, timeoutMs, moveAll);
+    this.rows = new Connection(files, time, timeoutMs, moveAll);
+    this.#polls = new Connection(files, time, timeoutMs, moveAll);
+    this.upkeep = new Connection(files, time, upkeepTimeoutMs, moveAll);
+    this.shared = sharedCallsOf(this, this.#polls);
+    this.polls = new Polls(this.#polls);
   }
 
   /**
@@ -92,6 +104,7 @@ export class Database {
   }
 
   close(): void {
+    this.polls.close();
     for (const it of this.#all) it.close();
   }
 
@@ -102,6 +115,33 @@ export class Database {
   #setUp(clause: string): DatabaseError {
     return new DatabaseError("SET_UP", `The database ${this.rows.place} ${clause}.`);
   }
+}
+
+function sharedCallsOf(
+  { adds, rows, upkeep }: Record<"adds" | "rows" | "upkeep", Connection>,
+  polls: Connection,
+) {
+  const claim = `select
+      pg_catalog.jsonb_agg(spillway.claim(id, node, incarnation, term, "mayTake")) as results
+    from pg_catalog.jsonb_to_recordset($1)
+      as c (id int, node pg_catalog.text, incarnation bigint, term bigint, "mayTake" boolean)`;
+  const count = <Counts>(name: string) =>
+    shareFunction<{ counts: Counts; tookMs: number }>(upkeep, name, {
+      columns: `value as counts, spillway.statement_ms() as "tookMs"`,
+    });
+  return {
+    add: shareFunction<Inserted>(adds, "add_all", { columns: "id, secret, state" }),
+    claim: shareStatement<Claimed | null>(rows, claim),
+    // Each load may return a thousand rows of each priority.
+    load: shareFunction<Columns>(rows, "load", { columns: columnNames, maxCalls: 16 }),
+    block: shareFunction(rows, "block", { maxCalls: 1 }),
+    write: shareFunction<{ value: Written }>(rows, "write"),
+    survey: shareStatement<ResultOf<"survey">>(polls, "call spillway.survey_all($1, null)"),
+    countWaiting: count<WaitingCounts>("count_waiting"),
+    countEnded: count<EndedCounts>("count_ended"),
+    countLabels: count<LabelCounts>("count_labels"),
+    sweep: shareFunction<{ value: number }>(upkeep, "sweep"),
+  };
 }
 
 function serverProblem({ release, encoding, isolation, version }: Server): string | undefined {
@@ -117,48 +157,4 @@ function serverProblem({ release, encoding, isolation, version }: Server): strin
       ? "Upgrade Spillway"
       : applySchema.replace("schema", `schema --from ${version}`);
   return `has version ${version} of the schema, and this sidecar needs ${schemaVersion}. ${remedy}`;
-}
-
-/**
- * Runs the same function for several Demands in one statement. Calls join it until it is sent, so a
- * busy connection never has one statement for each Demand waiting.
- */
-class Batches<Result> {
-  readonly #connection: Connection;
-  readonly #text: string;
-  #next:
-    | {
-        readonly calls: { readonly id: number }[];
-        readonly results: Promise<Map<object, Result | undefined>>;
-      }
-    | undefined;
-
-  /** @param text takes the calls as JSON, and returns `results`, with one for each. */
-  constructor(connection: Connection, text: string) {
-    this.#connection = connection;
-    this.#text = text;
-  }
-
-  /** @throws {DatabaseError} */
-  async call(call: { readonly id: number } & Record<string, unknown>): Promise<Result | undefined> {
-    const calls: { readonly id: number }[] = [];
-    this.#next ??= { calls, results: new Promise(setImmediate).then(() => this.#run(calls)) };
-    this.#next.calls.push(call);
-    return (await this.#next.results).get(call);
-  }
-
-  async #run(calls: { readonly id: number }[]): Promise<Map<object, Result | undefined>> {
-    const close = (): void => {
-      if (this.#next?.calls === calls) this.#next = undefined;
-    };
-    // The driver calls this when it sends the statement.
-    const toPostgres = (): string => {
-      close();
-      return JSON.stringify(calls);
-    };
-    const [row] = await this.#connection
-      .query<{ results: Result[] }>(this.#text, [{ toPostgres }])
-      .finally(close);
-    return new Map(calls.map((call, index) => [call, row?.results[index]]));
-  }
 }

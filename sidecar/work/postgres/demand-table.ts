@@ -5,14 +5,13 @@ import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Member } from "../../terms/queue-term.ts";
 import type {
   EndedStatement,
-  Lane,
   ResultOf,
   Row,
   RowName,
   Statement,
   StatementName,
 } from "../window/index.ts";
-import type { Database, Registration } from "./database.ts";
+import type { Database, Registration, Spare } from "./database.ts";
 import { DatabaseError } from "./problems.ts";
 import {
   columnNames,
@@ -22,6 +21,7 @@ import {
   RowTickets,
   writeArguments,
 } from "./rows.ts";
+import { callOf } from "./shared-calls.ts";
 
 /** The unique keys of one statement share this many unmerged adds. */
 const maxReadAdds = 2_000;
@@ -32,17 +32,18 @@ const problemShownMs = 15_000;
 /** These take about 3 s. A rival that takes the term locks it for a much shorter time. */
 const maxLockedClaims = 30;
 
-/** The id of a spare row, and its secret in hex. */
-type Spare = readonly [number, string];
+/** A write that has met a lock for this long ends the term. */
+const lockWaitMs = 10_000;
+
+/** The loads of one statement read at most this much. */
+const sharedLoadBytes = 16 * 1_048_576;
+
+/** This limits the writes of one statement. A key may add a lane to a response that must be small. */
+const sharedWrite = { rows: 500, orderingKeys: 64, bytes: 1_048_576 } as const;
 
 interface Started {
   readonly spareRows: readonly Spare[];
   readonly states: readonly { sequence: number; ageMs: number; record: string }[];
-}
-
-interface Written {
-  readonly spareRows?: readonly Spare[];
-  readonly freed?: readonly Lane[] | null;
 }
 
 export interface DemandTableComponents {
@@ -136,14 +137,13 @@ export class DemandTable {
       const read = await this.#withKeyRows(id, rows, { adds: 0, bytes: Number.MAX_SAFE_INTEGER });
       return { ...read, states, spareRows: this.#namesOf(started?.spareRows) };
     },
-    load: async ({ term, lanes, knownIds, maxBytes, followers }, { id }) => {
-      const columns = (["priority", "key", "fromUs", "count"] as const).map((column) =>
-        lanes.map((lane) => lane[column]),
-      );
-      const known = `{${knownIds.join(",")}}`;
-      const rows = await this.#rows("load", [id, ...columns, known, maxBytes]);
+    load: async (load, { id }) => {
+      const { term, maxBytes, followers } = load;
+      const rows = await this.#load(id, load);
       const behind = rows.filter(({ state }) => state === "blocked").map((row) => row.id);
-      if (behind.length > 0) await this.#value("block", [id, term, behind, followers]);
+      if (behind.length > 0) {
+        await this.database.shared.block.call([id, term, behind, followers], { lockWaitMs });
+      }
       return this.#withKeyRows(id, rows, { adds: maxReadAdds, bytes: maxBytes });
     },
     fetch: async ({ ids, watchedIds, addIds, maxBytes }, { id }) => {
@@ -151,22 +151,21 @@ export class DemandTable {
       return this.#withKeyRows(id, rows, { adds: maxReadAdds, bytes: maxBytes });
     },
     write: async (write, { id }) => {
-      const written = await this.#value<Written>("write", [
-        id,
-        write.term,
-        ...writeArguments(write),
-      ]);
-      return { freed: written?.freed ?? [], spareRows: this.#namesOf(written?.spareRows) };
+      const values = writeArguments(write);
+      const options = { share: shareOfWrite(write, values), lockWaitMs };
+      const [row] = await this.database.shared.write.call([id, write.term, ...values], options);
+      return { freed: row?.value.freed ?? [], spareRows: this.#namesOf(row?.value.spareRows) };
     },
+    poll: ({ periodMs }, { id }) => this.database.polls.wait(id, periodMs).then(() => ({})),
     survey: async (survey, { id }) => {
-      const found = await this.database.surveys.call({ id, ...survey });
+      const found = await this.database.shared.survey.call({ id, ...survey });
       return found ?? { lanes: [], overdueIds: [], addIds: [], hasMoreDue: false };
     },
   };
 
   async #claim({ term, mayTake }: Statement<"claim">, { id, queueId }: Registration) {
     const { nodeId: node, incarnation } = this.#components.self;
-    const row = await this.database.claims.call({ id, node, incarnation, term, mayTake });
+    const row = await this.database.shared.claim.call({ id, node, incarnation, term, mayTake });
     const isLocked = mayTake && (row?.remainingMs ?? 0) < 0;
     this.#lockedClaims = isLocked ? this.#lockedClaims + 1 : 0;
     // The Demand was dropped. Registering it again begins another queue.
@@ -178,6 +177,19 @@ export class DemandTable {
     return { term: current, remainingMs: row.remainingMs };
   }
 
+  /** A row that exceeds the limit all alone is read by a second statement, which is not shared. */
+  async #load(id: number, { lanes, knownIds, maxBytes }: Statement<"load">): Promise<Row[]> {
+    const columns = (["priority", "key", "fromUs", "count"] as const).map((column) =>
+      lanes.map((lane) => lane[column]),
+    );
+    const values = [id, ...columns, `{${knownIds.join(",")}}`, maxBytes] as const;
+    const { load } = this.database.shared;
+    let rows = await load.call([...values, false], { share: maxBytes / sharedLoadBytes });
+    const first = rows.find(({ state, is_of_key }) => state === "ready" && !is_of_key);
+    if (first?.has_item === false) rows = await load.call([...values, true], { share: 1 });
+    return this.#rowsOf(rows);
+  }
+
   async #value<Value>(name: string, values: readonly unknown[]): Promise<Value | undefined> {
     const text = `select ${callOf(name, values)} as value`;
     return (await this.database.rows.query<{ value: Value }>(text, values))[0]?.value;
@@ -185,7 +197,10 @@ export class DemandTable {
 
   async #rows(name: string, values: readonly unknown[]): Promise<Row[]> {
     const text = `select ${columnNames} from ${callOf(name, values)}`;
-    const rows = await this.database.rows.query<Columns>(text, values);
+    return this.#rowsOf(await this.database.rows.query<Columns>(text, values));
+  }
+
+  #rowsOf(rows: readonly Columns[]): Row[] {
     return rows.map((it) => rowOf(it, this.tickets, this.#components.readRequest));
   }
 
@@ -203,6 +218,8 @@ export class DemandTable {
   }
 
   #note(name: StatementName, error: DatabaseError | undefined): void {
+    // A survey follows each poll, and says more.
+    if (name === "poll") return;
     const { logger, clock } = this.#components;
     // Whatever has failed in an outage, a claim was among it.
     if (error === undefined && name === "claim" && this.#errors.has(name)) this.#errors.clear();
@@ -217,7 +234,12 @@ export class DemandTable {
   }
 }
 
-/** The call of a function of the schema, with one parameter for each value. */
-export function callOf(name: string, values: readonly unknown[]): string {
-  return `spillway.${name}(${values.map((_, index) => `$${String(index + 1)}`).join(", ")})`;
+function shareOfWrite({ rows }: Statement<"write">, values: readonly unknown[]): number {
+  const sizes = values.map((it) => (typeof it === "string" || Buffer.isBuffer(it) ? it.length : 0));
+  const keyed = rows.filter(({ record }) => record?.options?.orderingKey !== undefined);
+  return Math.max(
+    rows.length / sharedWrite.rows,
+    keyed.length / sharedWrite.orderingKeys,
+    sizes.reduce((sum, it) => sum + it) / sharedWrite.bytes,
+  );
 }

@@ -1,8 +1,18 @@
 /** Turns the errors of a database into one sentence with the remedy. None has the password. */
 import { CodedError } from "../../../runtime/pure/coded-error.ts";
 
-/** `FENCED` is no fault: another pod has the term. `BUSY`: a lock was not granted in time. */
-export class DatabaseError extends CodedError<"AWAY" | "SET_UP" | "FULL" | "FENCED" | "BUSY"> {}
+/**
+ * `FENCED` is no fault: another pod has the term. `BUSY`: a lock was not granted in time. `REFUSED`:
+ * the statement has met rows or values that it cannot use.
+ */
+export class DatabaseError extends CodedError<
+  "AWAY" | "SET_UP" | "FULL" | "FENCED" | "BUSY" | "REFUSED"
+> {
+  /** The server has rolled this statement back, and other statements may succeed. */
+  get isRefusal(): boolean {
+    return this.code === "FENCED" || this.code === "BUSY" || this.code === "REFUSED";
+  }
+}
 
 export const applySchema = "Run `spillway postgres schema | psql` on it";
 
@@ -10,6 +20,9 @@ const isSlow =
   "is slow or hangs: a statement has timed out. Check its load and its oldest transaction";
 
 const certificateCodes = /CERT|SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/;
+
+/** These are invalid data, constraints, limits, errors of PL/pgSQL, and damaged pages. */
+const refusalCodes = /^(22|23|54|P0|XX00[12])/;
 
 /** Source: appendix A of PostgreSQL's manual. */
 const bySqlState: readonly (readonly [RegExp, DatabaseError["code"], string])[] = [
@@ -71,7 +84,8 @@ export function databaseErrorOf(error: unknown, place: string): DatabaseError {
     return about("SET_UP", "wants a password. Add it to the address");
   // The message of a server may quote a payload.
   if (/^[0-9A-Z]{5}$/.test(code) && !code.startsWith("E")) {
-    return about("AWAY", `has refused a statement with SQLSTATE ${code}. Its log says why`);
+    const kind = refusalCodes.test(code) ? "REFUSED" : "AWAY";
+    return about(kind, `has refused a statement with SQLSTATE ${code}. Its log says why`);
   }
   if (message.includes("read timeout")) return about("AWAY", isSlow);
   const cause = code || (/timeout/i.test(message) ? "timeout" : "the connection has ended");

@@ -11,15 +11,19 @@ import type { DemandOptions } from "../items/demand-options.ts";
 import type { FailureGroup } from "../items/failure-counts.ts";
 import { kindLimits } from "../items/kinds.ts";
 import type { ItemFilter } from "../items/item-filter.ts";
-import { rowIdOf, StatementSize } from "../window/index.ts";
-import { callOf, type DemandTable } from "./demand-table.ts";
+import { nextMultipleMs, rowIdOf, StatementSize } from "../window/index.ts";
+import type { DemandTable } from "./demand-table.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
+import { type Arguments, callOf, type SharedCalls } from "./shared-calls.ts";
 
 /** Each task runs for at most its share of the time, and at most once a second. */
 const shares = { count: 0.01, sweep: 0.2 } as const;
 const pauseMs = { busy: 1_000, idle: 10_000 } as const;
 const sweptRows = 5_000;
+
+/** A count that has taken this long shares its next statement with no other Demand. */
+const slowCountMs = 100;
 
 /** A count is sent at most this many blocked keys. It takes the rows of the others for free. */
 const maxBlockedKeys = 10_000;
@@ -48,7 +52,7 @@ export interface Counted<Counts> {
   readonly counts: Counts;
   /** When the count began. */
   readonly atMs: number;
-  /** By the server's clock, so without the wait for the connection. */
+  /** It includes the earlier counts of its statement, but not the wait for the connection. */
   readonly tookMs: number;
 }
 
@@ -114,7 +118,8 @@ export class Upkeep {
   labels: Counted<LabelCounts> | undefined;
   readonly #table: DemandTable;
   readonly #components: UpkeepComponents;
-  readonly #cancelTimers = new Map<() => Promise<number>, () => void>();
+  /** The functions that end each running sleep, and whether a change does so too. */
+  readonly #sleeps = new Map<() => void, boolean>();
   readonly #sweepSize = new StatementSize();
   /** Counts the signs that rows have changed. */
   #changes = 0;
@@ -126,24 +131,23 @@ export class Upkeep {
   constructor(table: DemandTable, components: UpkeepComponents) {
     this.#table = table;
     this.#components = components;
+    const { shared } = table.database;
     const countWaiting = async () => {
       const blockedKeys = components.blockedKeys();
       const sentKeys = blockedKeys.slice(0, maxBlockedKeys);
-      this.waiting = await this.#count<WaitingCounts>("count_waiting", sentKeys);
+      this.waiting = await this.#count(shared.countWaiting, this.waiting, sentKeys);
       if (sentKeys.length < blockedKeys.length) this.#standstill = undefined;
       else this.#reviewStandstill();
       return this.waiting;
     };
-    const countEnded = async () => (this.ended = await this.#count<EndedCounts>("count_ended"));
+    const countEnded = async () => (this.ended = await this.#count(shared.countEnded, this.ended));
     const countLabels = async () => {
       const { idleMs, reported } = stalledLimits;
       const values = [components.kinds(), kindLimits.counted, idleMs, reported];
-      return (this.labels = await this.#count<LabelCounts>("count_labels", ...values));
+      return (this.labels = await this.#count(shared.countLabels, this.labels, ...values));
     };
-    for (const count of [countWaiting, countEnded, countLabels]) {
-      void this.#repeat(this.#counter(count));
-    }
-    void this.#repeat(() => this.#sweep());
+    for (const count of [countWaiting, countEnded, countLabels]) void this.#keepCounting(count);
+    void this.#keepSweeping();
   }
 
   /** A sentence about a survey of the last minute that was slow. */
@@ -169,6 +173,7 @@ export class Upkeep {
 
   changed(): void {
     this.#changes += 1;
+    for (const [wake, endsAtChange] of this.#sleeps) if (endsAtChange) wake();
   }
 
   async surveyed(tookMs: number): Promise<void> {
@@ -255,7 +260,7 @@ export class Upkeep {
 
   close(): void {
     this.#isClosed = true;
-    for (const cancel of this.#cancelTimers.values()) cancel();
+    for (const wake of this.#sleeps.keys()) wake();
   }
 
   async #value<Value>(name: string, values: readonly unknown[]): Promise<Value | undefined> {
@@ -263,57 +268,72 @@ export class Upkeep {
     return (await this.#table.database.upkeep.query<{ value: Value }>(text, values))[0]?.value;
   }
 
-  async #count<Counts>(name: string, ...values: unknown[]): Promise<Counted<Counts> | undefined> {
+  async #count<Counts>(
+    calls: SharedCalls<Arguments, Omit<Counted<Counts>, "atMs">[]>,
+    last: Counted<Counts> | undefined,
+    ...values: unknown[]
+  ): Promise<Counted<Counts> | undefined> {
     const atMs = this.#components.clock.nowMs();
     const { id } = await this.#table.registration();
-    const [row] = await this.#table.database.upkeep.query<{ counts: Counts; tookMs: number }>(
-      `select counts, spillway.in_ms(
-          pg_catalog.clock_timestamp() operator(pg_catalog.-) pg_catalog.statement_timestamp()
-        ) as "tookMs" from ${callOf(name, [id, ...values])} counts`,
-      [id, ...values],
-    );
-    return row && { ...row, atMs };
+    const isQuick = last !== undefined && last.tookMs < slowCountMs;
+    const [row] = await calls.call([id, ...values], { share: isQuick ? 0 : 1 });
+    return row && { counts: row.counts, tookMs: row.tookMs, atMs };
   }
 
-  /** A table that shows no sign of a change is counted less often. */
-  #counter(count: () => Promise<Counted<unknown> | undefined>): () => Promise<number> {
+  /**
+   * A table that shows no sign of a change is counted less often. The statements of the window report
+   * a database that is away, so a failure only waits.
+   */
+  async #keepCounting(count: () => Promise<Counted<unknown> | undefined>): Promise<void> {
     const { clock } = this.#components;
-    let last = { changes: -1, atMs: -Infinity, tookMs: 0 };
-    return async () => {
-      const now = { changes: this.#changes, atMs: clock.nowMs() };
-      if (now.changes === last.changes && now.atMs - last.atMs < pauseMs.idle) return pauseMs.busy;
-      const { tookMs = 0 } = (await count()) ?? {};
+    for (let lastTookMs = 0; !this.#isClosed; ) {
+      const changes = this.#changes;
+      const counted = await count().catch(() => undefined);
       // One slow moment of the server must not leave the counts stale for minutes.
-      const usualMs = Math.min(tookMs, last.tookMs);
-      last = { ...now, tookMs };
-      return Math.max(pauseMs.busy, usualMs / shares.count);
-    };
+      const restMs = counted ? Math.min(counted.tookMs, lastTookMs) / shares.count : pauseMs.idle;
+      const restUntilMs = clock.nowMs() + restMs;
+      lastTookMs = counted?.tookMs ?? 0;
+      if (changes === this.#changes) await this.#sleep(pauseMs.idle, restUntilMs, true);
+      if (changes !== this.#changes) await this.#sleep(pauseMs.busy, restUntilMs);
+    }
   }
 
-  async #sweep(): Promise<number> {
+  async #keepSweeping(): Promise<void> {
     const { clock, options } = this.#components;
-    const [startMs, { retention, deadLetter }] = [clock.nowMs(), options()];
-    const ages = [retention.maxAgeMs, deadLetter.maxAgeMs, retention.keys.maxAgeMs];
+    for (let swept: number | undefined; !this.#isClosed; ) {
+      const [startMs, { retention, deadLetter }] = [clock.nowMs(), options()];
+      const agesMs = [retention.maxAgeMs, deadLetter.maxAgeMs, retention.keys.maxAgeMs];
+      const maxRows = this.#sweepSize.of(sweptRows);
+      // It will probably delete as many rows as the last one.
+      const share = (swept ?? maxRows) / maxRows;
+      swept = await this.#sweep(agesMs, maxRows, share).catch(() => undefined);
+      const tookMs = clock.nowMs() - startMs;
+      this.#sweepSize.ended(tookMs, swept === undefined);
+      if (swept) this.changed();
+      const periodMs = Math.min(pauseMs.idle, Math.max(pauseMs.busy, Math.min(...agesMs) / 10));
+      if (swept === undefined) await this.#sleep(pauseMs.idle, 0);
+      else await this.#sleep(swept >= maxRows ? 1 : periodMs, startMs + tookMs / shares.sweep);
+    }
+  }
+
+  async #sweep(agesMs: readonly number[], maxRows: number, share: number): Promise<number> {
     const { id } = await this.#table.registration();
     const { saved, unsaved } = batchRetentionMs;
-    const maxRows = this.#sweepSize.of(sweptRows);
-    let swept: number | undefined;
-    try {
-      swept = (await this.#value<number>("sweep", [id, ...ages, saved, unsaved, maxRows])) ?? 0;
-    } finally {
-      this.#sweepSize.ended(clock.nowMs() - startMs, swept === undefined);
-    }
-    if (swept > 0) this.changed();
-    const restMs = (clock.nowMs() - startMs) * (1 / shares.sweep - 1);
-    const periodMs = Math.min(pauseMs.idle, Math.max(pauseMs.busy, Math.min(...ages) / 10));
-    return Math.max(restMs, swept >= maxRows ? 0 : periodMs);
+    const values = [id, ...agesMs, saved, unsaved, maxRows] as const;
+    return (await this.#table.database.shared.sweep.call(values, { share }))[0]?.value ?? 0;
   }
 
-  /** The statements of the window report a database that is away, so a failure only waits. */
-  async #repeat(task: () => Promise<number>): Promise<void> {
-    const nextMs = await task().catch(() => pauseMs.idle);
+  /** Sleeps until a multiple of the period, at which the Demands of a pod meet, after a rest. */
+  async #sleep(periodMs: number, restUntilMs: number, endsAtChange = false): Promise<void> {
     if (this.#isClosed) return;
-    const cancel = this.#components.timers.after(nextMs, () => void this.#repeat(task));
-    this.#cancelTimers.set(task, cancel);
+    const { clock, timers } = this.#components;
+    const nowMs = clock.nowMs();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const untilMs = nextMultipleMs(periodMs, Math.max(nowMs, restUntilMs));
+    const cancel = timers.after(untilMs - nowMs, resolve);
+    this.#sleeps.set(resolve, endsAtChange);
+    await promise;
+    this.#sleeps.delete(resolve);
+    cancel();
   }
 }

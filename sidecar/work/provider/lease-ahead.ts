@@ -14,8 +14,11 @@
  * A worker that holds a fairness key gives them back at once.
  */
 
-/** How much work is leased ahead. Items that take longer are never leased ahead. */
+/** How much work is leased ahead. It is rounded up to whole items. */
 const horizonMs = 10;
+
+/** Longer items are never leased ahead. They would gain little, and outlast `aheadParkMs`. */
+const maxRunMs = 40;
 
 /** How long an item that was leased ahead may wait for a slot. */
 export const aheadParkMs = 50;
@@ -46,7 +49,7 @@ export class RunTimes {
    * @param slots those that the application uses or pulls for.
    */
   itemsAhead(slots: number): number {
-    if (slots === 0 || this.#meanMs > horizonMs) return 0;
-    return Math.min(this.#count, Math.floor((slots * horizonMs) / this.#meanMs));
+    if (slots === 0 || this.#meanMs > maxRunMs) return 0;
+    return Math.min(this.#count, Math.ceil((slots * horizonMs) / this.#meanMs));
   }
 }

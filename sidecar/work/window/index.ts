@@ -1,5 +1,6 @@
 /** A queue whose items are the rows of a table. window.ts explains it. */
 export { StatementSize } from "./statement-size.ts";
+export { nextMultipleMs, restAfterMs } from "./surveys.ts";
 export {
   type EndedStatement,
   type Lane,

@@ -3,10 +3,14 @@
 const poll = { busyMs: 100, idleMs: 1_000, idleAfterMs: 60_000 } as const;
 
 /**
- * After a survey comes a rest that is `factor` times as long. It has a limit, because a survey that
- * has only waited for the database cannot be told from one that has kept it busy.
+ * After a survey or a poll comes a rest of `factor` times its length beyond `freeMs`. It has a limit,
+ * because one that has met a pause of the database cannot be told from one that has kept it busy.
  */
-const rest = { factor: 4, maxMs: 1_000 } as const;
+const rest = { freeMs: 10, factor: 4, maxMs: 1_000 } as const;
+
+export function restAfterMs(tookMs: number): number {
+  return Math.min(rest.maxMs, rest.factor * Math.max(0, tookMs - rest.freeMs));
+}
 
 /** The next multiple of a period. The Demands of a pod meet at these, and share one statement. */
 export function nextMultipleMs(periodMs: number, nowMs: number): number {
@@ -20,6 +24,8 @@ export class Surveys {
   #pollAtMs = 0;
   #busyAtMs: number;
   #isAsked = false;
+  /** The next periodic survey runs only when a poll has ended. */
+  #needsPoll = false;
 
   constructor(nowMs: number) {
     this.#busyAtMs = nowMs;
@@ -33,7 +39,17 @@ export class Surveys {
   /** @param wantsPage the lanes have room for their next page. */
   dueAtMs(wantsPage: boolean): number {
     if (this.#startedAtMs !== undefined) return Infinity;
-    return Math.max(this.#restUntilMs, this.#isAsked || wantsPage ? 0 : this.#pollAtMs);
+    const pollAtMs = this.#needsPoll ? Infinity : this.#pollAtMs;
+    return Math.max(this.#restUntilMs, this.#isAsked || wantsPage ? 0 : pollAtMs);
+  }
+
+  /** @returns the period of the poll that must run now, if one must. */
+  pollPeriodMs(nowMs: number): number | undefined {
+    return this.#needsPoll ? this.#periodMs(nowMs) : undefined;
+  }
+
+  polled(): void {
+    this.#needsPoll = false;
   }
 
   started(nowMs: number): void {
@@ -41,17 +57,22 @@ export class Surveys {
     this.#isAsked = false;
   }
 
-  ended(hasFoundRows: boolean, nowMs: number): void {
-    const tookMs = nowMs - (this.#startedAtMs ?? nowMs);
-    this.#restUntilMs = nowMs + Math.min(rest.maxMs, rest.factor * tookMs);
+  /** @param result is undefined if it has failed. */
+  ended(result: { lanes: readonly unknown[]; tookMs?: number } | undefined, nowMs: number): void {
+    const tookMs = result?.tookMs ?? nowMs - (this.#startedAtMs ?? nowMs);
+    this.#restUntilMs = nowMs + restAfterMs(tookMs);
     this.#startedAtMs = undefined;
-    if (hasFoundRows) this.busy(nowMs);
-    const isIdle = nowMs - this.#busyAtMs >= poll.idleAfterMs;
-    this.#pollAtMs = nextMultipleMs(isIdle ? poll.idleMs : poll.busyMs, nowMs);
+    if (result?.lanes.length) this.busy(nowMs);
+    this.#pollAtMs = nextMultipleMs(this.#periodMs(nowMs), nowMs);
+    this.#needsPoll = result !== undefined;
   }
 
   /** The Demand has had work. */
   busy(nowMs: number): void {
     this.#busyAtMs = nowMs;
+  }
+
+  #periodMs(nowMs: number): number {
+    return nowMs - this.#busyAtMs >= poll.idleAfterMs ? poll.idleMs : poll.busyMs;
   }
 }

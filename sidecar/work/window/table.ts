@@ -166,6 +166,8 @@ interface Requests {
     readonly merges: readonly Merge[];
     readonly states: readonly StateChange[];
   };
+  /** Looks at each multiple of the period whether a survey would find anything. It may end early. */
+  poll: { readonly periodMs: number };
   /** Makes due rows ready, and finds the lanes that follow each cursor, round robin. */
   survey: {
     readonly cursors: readonly Cursor[];
@@ -180,6 +182,7 @@ interface Requests {
 interface Results {
   claim: { readonly term: Term | undefined; readonly remainingMs: number };
   resign: object;
+  poll: object;
   /** `rows` has the leased ones, those of schedules, and the last outcomes, the oldest first. */
   start: ReadRows & {
     readonly states: readonly AgedRecord[];
@@ -195,6 +198,8 @@ interface Results {
     readonly overdueIds: readonly number[];
     readonly addIds: readonly number[];
     readonly hasMoreDue: boolean;
+    /** This is its own time in the database, without the network and the other Demands. */
+    readonly tookMs?: number;
   };
 }
 

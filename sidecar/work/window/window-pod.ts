@@ -268,7 +268,7 @@ export class WindowPod {
     const tookMs = nowMs - (this.#startsMs.get(statement) ?? nowMs);
     this.#startsMs.delete(statement);
     const isEmpty = name === "write" && statement.rows.length + statement.merges.length === 0;
-    if (name === "claim" || name === "resign" || isEmpty) return;
+    if (name === "claim" || name === "resign" || name === "poll" || isEmpty) return;
     this.#sizes[name].ended(tookMs, result === undefined);
   }
 

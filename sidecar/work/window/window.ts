@@ -14,7 +14,7 @@
  *
  * **Locks.** The database commits a statement only when it has sent the response, and a frozen pod
  * reads none. So no lock is held while a large response is sent. No statement waits for the lock of
- * a term either, because the Demands of a pod share a connection.
+ * a term either, because the Demands of a pod share statements (../postgres/shared-calls.ts).
  *
  * **Commit.** The effects of a tick wait for the next write, even if nothing has changed: otherwise
  * a primary that was replaced could renew leases. There is one write at a time.
@@ -29,7 +29,8 @@
  * each is refilled at half (lanes.ts). No cursor decides what exists, because transactions commit
  * out of order: a survey reads each lane from its head, and loads start at the time that it has
  * found. Only surveys must cross dead rows, so they run beside the writes, with a rest after
- * each (surveys.ts). They poll, because NOTIFY would serialize the application's commits.
+ * each (surveys.ts). Between them, a cheap *poll* asks whether there is anything to find. NOTIFY would
+ * serialize the application's commits.
  *
  * A *round* leads once through the keys of a priority. It takes in about a page of lanes that have
  * become ready after its start, and leaves the rest to the next, or rising keys would never end it.
@@ -123,9 +124,10 @@ export class Window {
   readonly #lanes: Lanes;
   readonly #surveys: Surveys;
   readonly #spareRows: RowName[] = [];
-  /** The statement that reads or writes rows, and the survey beside it. */
+  /** The statement that reads or writes rows, and the survey and the poll beside it. */
   #running: { readonly statement: Statement; readonly sinceMs: number } | undefined;
   #survey: Statement | undefined;
+  #poll: Statement<"poll"> | undefined;
   #isStarted = false;
   #isEnding = false;
   #startedWrites = 0;
@@ -211,6 +213,10 @@ export class Window {
       this.#surveyed(ended, nowMs);
       return true;
     }
+    if (ended.statement === this.#poll) {
+      this.#poll = undefined;
+      this.#surveys.polled();
+    }
     if (ended.statement !== this.#running?.statement) return true;
     if (ended.result === undefined) return false;
     this.#running = undefined;
@@ -239,6 +245,11 @@ export class Window {
       this.#survey = this.#planSurvey(nowMs);
       this.#surveys.started(nowMs);
       this.#components.emit({ type: "statement", statement: this.#survey });
+    }
+    const periodMs = this.#isEnding ? undefined : this.#surveys.pollPeriodMs(nowMs);
+    if (periodMs !== undefined && periodMs !== this.#poll?.periodMs) {
+      this.#poll = { name: "poll", periodMs };
+      this.#components.emit({ type: "statement", statement: this.#poll });
     }
     return this.held.release({ tick: 0, write: this.#finishedWrites }, nowMs);
   }
@@ -294,7 +305,7 @@ export class Window {
 
   #surveyed({ statement, result }: EndedStatement<"survey">, nowMs: number): void {
     this.#survey = undefined;
-    this.#surveys.ended((result?.lanes.length ?? 0) > 0, nowMs);
+    this.#surveys.ended(result, nowMs);
     if (result === undefined) return;
     this.#lanes.surveyed(statement, result.lanes);
     this.visits.surveyed(result);

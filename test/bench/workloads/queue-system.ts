@@ -106,7 +106,7 @@ export async function startSpillways(
   const queues = queueNames(queueCount);
   const systems: QueueSystem[] = [];
   for (const [name, checkout] of Object.entries(checkouts)) {
-    if (checkout === undefined) continue;
+    if (!checkout) continue;
     const database = durability === "Postgres" ? await startDatabase(stack) : undefined;
     const schema = [join(checkout, "dist/cli/main.js"), "postgres", "schema"];
     await database?.run("postgres", String(execFileSync(process.execPath, schema)));

@@ -1,7 +1,7 @@
 /** The locks of a primary's statements, as other sessions see them. */
 import pg from "pg";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { realTimers } from "../../../runtime/index.ts";
+import { realClock, realTimers } from "../../../runtime/index.ts";
 import { Database } from "../../../sidecar/work/postgres/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Json } from "../../support/manifests.ts";
@@ -77,7 +77,7 @@ skipUnless(hasPostgres(), needsPostgres)("the locks of a primary", () => {
   test("the claims that wait for a busy connection share one statement", async () => {
     const demands = [await newDemand("first"), await newDemand("second")];
     const uriFile = server.writeFile("db.uri", server.uriOf("shop"));
-    const database = new Database({ uriFile }, "shop", realTimers);
+    const database = new Database({ uriFile }, "shop", { clock: realClock, timers: realTimers });
     onTestFinished(() => database.close());
     const other = await newSession();
     await other.query("select pg_advisory_lock(1)");
@@ -85,7 +85,7 @@ skipUnless(hasPostgres(), needsPostgres)("the locks of a primary", () => {
       database.rows.query("set lock_timeout = 0; select pg_advisory_lock(1)"),
     ];
     for (const it of demands) {
-      waiting.push(database.claims.call({ ...it, node: "a", incarnation: 1 }));
+      waiting.push(database.shared.claim.call({ ...it, node: "a", incarnation: 1 }));
       await new Promise(setImmediate);
     }
     await Promise.all([other.end(), ...waiting]);

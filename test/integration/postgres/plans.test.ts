@@ -71,6 +71,8 @@ const calls = [
   "add('d1', '{}')",
   `add_all(1, '[{"receipt": "r1"}, {"options": {"idempotencyKey": "i2", "kind": "k2"}}]',
     '', false)`,
+  `add_all(1, '[{}]', '', true)`,
+  "poll('{1, 60}')",
   "start(1, 1, 1)",
   "start_rows(1, 10, 1000)",
   `survey(1, '[{"priority": 4, "key": "f2"}]', 500)`,

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { rootCertificates } from "node:tls";
 import pg from "pg";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { realTimers } from "../../../runtime/index.ts";
+import { realClock, realTimers } from "../../../runtime/index.ts";
 import { Connection } from "../../../sidecar/work/postgres/connection.ts";
 import { Database, dropSql, schemaSql } from "../../../sidecar/work/postgres/index.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -32,7 +32,10 @@ async function register(uri: string, { ca = "", owner = "shop" } = {}): Promise<
   const [uriFile, caFile] = [join(temporaryFolder(), "uri"), join(temporaryFolder(), "ca.crt")];
   writeFileSync(uriFile, uri);
   if (ca !== "") writeFileSync(caFile, ca);
-  const database = new Database({ uriFile, caFile }, owner, realTimers);
+  const database = new Database({ uriFile, caFile }, owner, {
+    clock: realClock,
+    timers: realTimers,
+  });
   onTestFinished(() => database.close());
   const said = await database.register("mails", undefined).then(() => "ok", String);
   expect(said).not.toContain(postgresPassword);
@@ -115,7 +118,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     const setting = "default_transaction_isolation";
     await server.run(name, `alter database ${name} set ${setting} = serializable`);
     const uriFile = server.writeFile("db.uri", server.uriOf(name));
-    const database = new Database({ uriFile }, "shop", realTimers);
+    const database = new Database({ uriFile }, "shop", { clock: realClock, timers: realTimers });
     onTestFinished(() => database.close());
     await database.adds.query("select");
     await expect(database.register("mails", undefined)).rejects.toMatchObject({ code: "SET_UP" });
@@ -219,7 +222,12 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
   test("keeps no connection of a statement that has timed out", async () => {
     const pool = server.poolOf("shop");
     const uriFile = server.writeFile("db.uri", server.uriOf("shop", "sidecars"));
-    const connection = new Connection({ uriFile }, realTimers, 500, () => undefined);
+    const connection = new Connection(
+      { uriFile },
+      { clock: realClock, timers: realTimers },
+      500,
+      () => undefined,
+    );
     await expect(connection.query("select pg_sleep(1000)")).rejects.toMatchObject({ code: "AWAY" });
     const sleeping = "select from pg_stat_activity where wait_event = 'PgSleep'";
     await eventually(async () => (await pool.query(sleeping)).rowCount === 0);

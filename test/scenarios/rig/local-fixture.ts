@@ -20,7 +20,7 @@ import { produceHandler } from "../../../sidecar/work/api/grpc/produce-stream.ts
 import { workHandler } from "../../../sidecar/work/api/grpc/work-stream.ts";
 import { createLoneNode } from "../../../sidecar/work/lone-node.ts";
 import { createWorkService, type Node } from "../../../sidecar/work/node.ts";
-import { Connection } from "../../../sidecar/work/postgres/connection.ts";
+import { Connection, type Query } from "../../../sidecar/work/postgres/connection.ts";
 import { databaseErrorOf } from "../../../sidecar/work/postgres/problems.ts";
 import type { WorkResources } from "../../../sidecar/work/service/work-resource.ts";
 import type { Json } from "../../support/manifests.ts";
@@ -44,7 +44,7 @@ export class LocalFixture implements Fixture {
   readonly #resources: WorkResources;
   readonly #random = new SeededRandom(1);
   readonly #realNow = Date.now;
-  readonly #queries = vi.spyOn(Connection.prototype, "query");
+  readonly #queries = vi.spyOn(Connection.prototype, "queryLate");
   /** A node would take these errors of its statements for an outage, and try again. */
   readonly #sqlErrors: unknown[] = [];
   /** Only the statements of a scenario may end a term. */
@@ -62,7 +62,7 @@ export class LocalFixture implements Fixture {
     this.#time.advanceTo(Math.ceil(this.#time.nowMs() / 60_000) * 60_000 + 58_000);
     // PGlite and the SDK's sleeps read this clock. A spy would record millions of calls.
     Date.now = () => this.nowEpochMs();
-    this.#queries.mockImplementation((text, values = []) => this.#query(text, [...values]));
+    this.#queries.mockImplementation((make) => this.#query(make()));
     this.#running = this.#start();
   }
 
@@ -127,7 +127,7 @@ export class LocalFixture implements Fixture {
     await this.wait(1);
   }
 
-  async #query(text: string, values: unknown[]): Promise<Json[]> {
+  async #query({ text, values = [] }: Query): Promise<Json[]> {
     if (this.#isCutOff || this.sql === undefined) return new Promise(() => undefined);
     try {
       return await this.sql(text, values);

@@ -152,6 +152,18 @@ export class TableModel {
     return rows.filter((it) => (kind ?? it.kind) === it.kind && (batch ?? it.batch) === it.batch);
   }
 
+  /** Whether a poll ends now. */
+  get hasWork(): boolean {
+    const { nowMs } = this.#world;
+    return [...this.#open].some(
+      (row) =>
+        row.state === "ready" ||
+        row.state === "unmerged" ||
+        (row.state === "delayed" && row.stateAtMs <= nowMs) ||
+        (isWaiting(row) && row.deadlineAtMs <= nowMs),
+    );
+  }
+
   restart(): void {
     this.#serverStart += 1;
   }
@@ -175,6 +187,7 @@ export class TableModel {
     load: (statement) => this.#load(statement),
     fetch: (statement) => this.#fetch(statement),
     write: (statement) => this.#write(statement),
+    poll: () => ({}),
     survey: (statement) => this.#survey(statement),
   };
 

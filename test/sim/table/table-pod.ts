@@ -106,6 +106,11 @@ export class TablePod extends ConnectedPod {
   /** A statement that is held up may arrive after its timeout, and is then still committed. */
   #send(statement: Statement): void {
     const { table } = this.#dependencies;
+    // This poll never ends early, so nothing may depend on that.
+    if (statement.name === "poll" && !table.hasWork) {
+      this.world.after(statement.periodMs, () => this.run(() => this.#send(statement)));
+      return;
+    }
     let hasEnded = false;
     const end = (ended: EndedStatement): void => {
       if (hasEnded) return;

@@ -13,12 +13,32 @@ return translate(encode(
     ((id >> 21 & 127) << 24) | ((id >> 28 & 127) << 16) | ((id >> 35 & 127) << 8)) ||
   '\x21'::bytea || secret, 'base64'), E'+/=\n', '-_');
 
--- Inserts an item, unless its receipt or its idempotency key has one. The caller has set the times.
--- Returns the row that stands for the add, or null if its key was used for another request.
+create function spillway.added_state(state spillway.state, is_later boolean) returns text
+language sql stable
+return case when state = 'unmerged' and is_later then 'delayed' else state::text end;
+
+-- Returns the row that has the receipt or the idempotency key of an add, if one is left. Its `state`
+-- is `conflict` if the key was used for another request.
+create function spillway.earlier_add(d int, given jsonb)
+returns table (id bigint, secret bytea, state text) language plpgsql as $$
+begin
+  return query select i.id, i.secret, spillway.added_state(i.state, ready_at > recorded_at)
+  from spillway.items i where demand = d and receipt = given ->> 'receipt';
+  if found then return; end if;
+  -- JSON and a sidecar's bytes have different digests.
+  return query select i.id, i.secret, case
+    when digest = given ->> 'digest' or (contract_tag is null) <> (given ->> 'contractTag' is null)
+    then spillway.added_state(i.state, ready_at > recorded_at) else 'conflict' end
+  from spillway.items i where demand = d and idempotency_key = given #>> '{options, idempotencyKey}'
+    and coalesce(kind, '') = coalesce(given #>> '{options, kind}', '');
+end $$;
+
+-- Inserts the item of a program, unless its idempotency key has one. The caller has set the times.
+-- The result has the id and the secret of its row. It is null if the key was used for another request.
 create function spillway.insert_item(item spillway.items) returns spillway.items
 language plpgsql as $$
 declare
-  earlier spillway.items;
+  earlier record;
 begin
   item.id := nextval('spillway.ids');
   item.position := case when num_nonnulls(item.ordering_key, item.unique_key) > 0 then item.id end;
@@ -29,23 +49,20 @@ begin
     item.state := 'unmerged';
     item.state_at := item.recorded_at;
   end if;
-  if num_nonnulls(item.receipt, item.idempotency_key, item.unique_key) > 0 then
+  if num_nonnulls(item.idempotency_key, item.unique_key) > 0 then
     item.added_at := item.recorded_at;
   end if;
   -- The row that was in the way may have been deleted since.
   for attempt in 1 .. 5 loop
     insert into spillway.items values (item.*) on conflict do nothing;
     if found then return item; end if;
-    select * into earlier from spillway.items where demand = item.demand and receipt = item.receipt;
-    if found then return earlier; end if;
-    select * into earlier from spillway.items
-      where demand = item.demand and idempotency_key = item.idempotency_key
-        and coalesce(kind, '') = coalesce(item.kind, '');
-    if found then
-      -- JSON and a sidecar's bytes have different digests.
-      return case when earlier.digest = item.digest
-        or (earlier.contract_tag is null) <> (item.contract_tag is null) then earlier end;
-    end if;
+    select * into earlier from spillway.earlier_add(item.demand, jsonb_build_object(
+      'digest', item.digest,
+      'options', jsonb_build_object('idempotencyKey', item.idempotency_key, 'kind', item.kind)));
+    continue when not found;
+    item.id := earlier.id;
+    item.secret := earlier.secret;
+    return case when earlier.state <> 'conflict' then item end;
   end loop;
   raise 'the id % is in use. Set the sequence spillway.ids above the ids of spillway.items', item.id;
 end $$;
@@ -158,65 +175,87 @@ begin
   return spillway.ticket(demand, item.id, item.secret);
 end $$;
 
--- Inserts the adds of a sidecar, in order, and returns one row for each. `state` is that of its item,
--- `conflict`, or `busy`. An open transaction may hold the key of an add. That fails the whole call,
--- unless it `is_careful`, which needs a subtransaction for each add.
-create function spillway.add_all(d int, adds jsonb, requests bytea, is_careful boolean,
-  batch text default null)
+-- Inserts adds with one statement, and returns one row for each, in order. `state` is that of its item,
+-- or `conflict`.
+create function spillway.insert_adds(d int, adds jsonb, requests bytea, of_batch text)
 returns table (id bigint, secret bytea, state text) language plpgsql as $$
 declare
   default_deadline interval;
-  given record;
-  item spillway.items;
-  has_repeat boolean := false;
+  ids bigint[] := array(
+    select nextval('spillway.ids') from generate_series(1, jsonb_array_length(adds)));
+  new_ids bigint[];
+  secrets bytea[];
+  states text[];
+  next_new int := 1;
 begin
   select t.default_deadline into strict default_deadline from spillway.demands t where t.id = d;
-  perform spillway.commit_durably();
-  perform set_config('lock_timeout', case when is_careful then '5ms' else '1s' end, true);
-  for given in select * from jsonb_to_recordset(adds) as a (
-    start int, length int, "contractTag" int, receipt text, digest text, options jsonb
-  ), jsonb_to_record(a.options) as o (
-    priority int, "delayMs" float8, "runAtEpochMs" float8, "deadlineMs" float8, "fairnessKey" text,
-    "orderingKey" text, "idempotencyKey" text, kind text, "uniqueKey" text, "keepExisting" boolean)
-  loop
-    item := null;
-    item.demand := d;
-    item.recorded_at := clock_timestamp();
-    item.run_at := to_timestamp(given."runAtEpochMs" / 1000);
-    item.ready_at := greatest(item.run_at, item.recorded_at + spillway.ms(coalesce(given."delayMs", 0)));
-    item.deadline_at :=
-      coalesce(item.recorded_at + spillway.ms(given."deadlineMs"), item.ready_at + default_deadline);
-    item.contract_tag := given."contractTag";
-    item.priority := coalesce(given.priority, 4);
-    item.fairness_key := coalesce(given."fairnessKey", '');
-    item.ordering_key := given."orderingKey";
-    item.idempotency_key := given."idempotencyKey";
-    item.unique_key := given."uniqueKey";
-    item.keeps_existing := given."keepExisting";
-    item.digest := given.digest;
-    item.receipt := given.receipt;
-    item.kind := given.kind;
-    item.options := nullif(given.options - array['priority', 'delayMs', 'runAtEpochMs', 'deadlineMs',
-      'fairnessKey', 'orderingKey', 'idempotencyKey', 'kind', 'uniqueKey', 'keepExisting'], '{}');
-    item.batch := batch;
-    item.request := substr(requests, given.start, given.length);
-    state := null;
-    if is_careful then
-      begin
-        item := spillway.insert_item(item);
-      exception when lock_not_available or deadlock_detected then
-        state := 'busy';
-      end;
+  with inserted as (
+    insert into spillway.items as i (id, demand, secret, position, state, state_at, recorded_at,
+      added_at, run_at, ready_at, deadline_at, contract_tag, priority, fairness_key, ordering_key,
+      idempotency_key, unique_key, keeps_existing, digest, receipt, kind, options, batch, request)
+    select ids[n], d, spillway.new_secret(),
+      case when num_nonnulls(o ->> 'orderingKey', unique_key) > 0 then ids[n] end,
+      case when unique_key is not null then 'unmerged'::spillway.state
+        when ready_at > t then 'delayed' else 'ready' end,
+      case when unique_key is not null then t when ready_at > t then ready_at end, t,
+      case when num_nonnulls(receipt, o ->> 'idempotencyKey', unique_key) > 0 then t end,
+      run_at, ready_at,
+      coalesce(t + spillway.ms((o ->> 'deadlineMs')::float8), ready_at + default_deadline),
+      tag, coalesce((o ->> 'priority')::int, 4), coalesce(o ->> 'fairnessKey', ''),
+      o ->> 'orderingKey', o ->> 'idempotencyKey', unique_key, (o ->> 'keepExisting')::boolean,
+      digest, receipt, o ->> 'kind',
+      nullif(o - array['priority', 'delayMs', 'runAtEpochMs', 'deadlineMs', 'fairnessKey',
+        'orderingKey', 'idempotencyKey', 'kind', 'uniqueKey', 'keepExisting'], '{}'),
+      of_batch, substr(requests, start, length)
+    from (
+      select *, clock_timestamp() as t, o ->> 'uniqueKey' as unique_key,
+        to_timestamp((o ->> 'runAtEpochMs')::float8 / 1000) as run_at,
+        spillway.ms((o ->> 'delayMs')::float8) as delay
+      from rows from (jsonb_to_recordset(adds)
+        as (start int, length int, "contractTag" int, receipt text, digest text, options jsonb)
+      ) with ordinality a (start, length, tag, receipt, digest, o, n)) given,
+      lateral (select greatest(t, run_at, t + delay) as ready_at) due
+    on conflict do nothing
+    returning i.id, i.secret, spillway.added_state(i.state, i.ready_at > i.recorded_at) as state)
+  select array_agg(i.id), array_agg(i.secret), array_agg(i.state)
+    into new_ids, secrets, states from inserted i;
+  for n in 1 .. cardinality(ids) loop
+    if ids[n] = new_ids[next_new] then
+      id := ids[n];
+      secret := secrets[next_new];
+      state := states[next_new];
+      next_new := next_new + 1;
     else
-      item := spillway.insert_item(item);
+      -- This fails if that row has just been deleted. The sidecar then sends its adds again.
+      select * into strict id, secret, state from spillway.earlier_add(d, adds -> (n - 1));
     end if;
-    id := item.id;
-    secret := item.secret;
-    if item.state = 'unmerged' and item.ready_at > item.recorded_at then item.state := 'delayed'; end if;
-    state := coalesce(state, item.state::text, 'conflict');
-    has_repeat := has_repeat or item.recorded_at < statement_timestamp();
     return next;
   end loop;
   -- The first try may have been cancelled while it waited for a replica. A lock makes this one wait.
-  if has_repeat then perform from spillway.demands t where t.id = d for key share; end if;
+  if next_new <= cardinality(ids) then
+    perform from spillway.demands t where t.id = d for key share;
+  end if;
+end $$;
+
+-- Inserts the adds of a sidecar. An open transaction may hold the key of one. That fails the whole call,
+-- unless it `is_careful`, which needs a subtransaction for each add. The state of that add is `busy`.
+create function spillway.add_all(d int, adds jsonb, requests bytea, is_careful boolean)
+returns table (id bigint, secret bytea, state text) language plpgsql as $$
+declare
+  one jsonb;
+begin
+  perform spillway.commit_durably();
+  if not is_careful then
+    set local lock_timeout = '50ms';
+    return query select * from spillway.insert_adds(d, adds, requests, null);
+    return;
+  end if;
+  set local lock_timeout = '5ms';
+  for one in select jsonb_array_elements(adds) loop
+    begin
+      return query select * from spillway.insert_adds(d, jsonb_build_array(one), requests, null);
+    exception when lock_not_available or deadlock_detected then
+      return query select null::bigint, null::bytea, 'busy';
+    end;
+  end loop;
 end $$;

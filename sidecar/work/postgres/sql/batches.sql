@@ -58,8 +58,9 @@ begin
     shared_key := spillway.ancestor_key(d, parent_row, adds);
     if shared_key is not null then return jsonb_build_object('ancestorKey', shared_key); end if;
     begin
-      perform from spillway.add_all(d, adds, requests, false, wanted);
-      perform set_config('lock_timeout', '5s', true);
+      set local lock_timeout = '1s';
+      perform from spillway.insert_adds(d, adds, requests, wanted);
+      set local lock_timeout = '5s';
       if number = 0 then
         insert into spillway.batches values (d, wanted, parent_row) on conflict do nothing;
       end if;

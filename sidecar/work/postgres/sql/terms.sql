@@ -7,6 +7,9 @@ return count * interval '1 ms';
 create function spillway.in_ms(length interval) returns float8 language sql immutable
 return date_part('epoch', length) * 1000;
 
+create function spillway.statement_ms() returns float8 language sql
+return spillway.in_ms(clock_timestamp() - statement_timestamp());
+
 create function spillway.to_us(at timestamptz) returns bigint language sql stable
 return round(date_part('epoch', at) * 1000000);
 
@@ -14,11 +17,10 @@ create function spillway.from_us(us bigint) returns timestamptz language sql sta
 return timestamptz 'epoch' + us * interval '1 microsecond';
 
 -- A sidecar acts on a commit, so a crash of the server must not undo it.
-create function spillway.commit_durably() returns void language sql
-begin atomic
-  select set_config('synchronous_commit', 'local', true)
-  where current_setting('synchronous_commit') = 'off';
-end;
+create function spillway.commit_durably() returns void language plpgsql as $$
+begin
+  if current_setting('synchronous_commit') = 'off' then set local synchronous_commit = local; end if;
+end $$;
 
 -- The first caller that is not null becomes the Demand's owner. Returns its row, whoever owns it.
 create function spillway.register(demand text, caller text, deadline_ms float8)
@@ -82,12 +84,14 @@ end;
 
 -- Fails unless `held` is the term, on the server that has granted it. With `locks`, no other term
 -- can begin before the transaction has ended, so the caller's response must be small. It then also
--- fails while a rival is taking the term.
+-- fails while a rival is taking the term. The transaction waits only briefly for other locks, because
+-- the Demands of a pod share its connection.
 create function spillway.fence(d int, held bigint, locks boolean) returns void
 language plpgsql as $$
 begin
   if locks then
     perform spillway.commit_durably();
+    set local lock_timeout = '50ms';
     perform from spillway.terms
       where demand = d and term = held and server_start = pg_postmaster_start_time()
       for share skip locked;

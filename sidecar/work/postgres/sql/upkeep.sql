@@ -65,18 +65,19 @@ create function spillway.receipt_until(i spillway.items) returns timestamptz lan
 return case when i.receipt is not null then i.added_at + interval '10 minutes' end;
 
 -- `free` counts the ready rows whose fairness key is not among `blocked_keys`.
-create function spillway.count_waiting(d int, blocked_keys text[]) returns jsonb language sql
-begin atomic
-  select jsonb_build_object('ready', count(*),
+create function spillway.count_waiting(d int, blocked_keys text[]) returns jsonb
+language plpgsql as $$
+begin
+  return (select jsonb_build_object('ready', count(*),
     'free', count(*) filter (where fairness_key not in (select unnest(blocked_keys))),
     'blocked', (select count(*) from spillway.items where demand = d and state = 'blocked'),
     'delayed', (select count(*) from spillway.items where demand = d and state = 'delayed'))
-  from spillway.items where demand = d and state = 'ready';
-end;
+  from spillway.items where demand = d and state = 'ready');
+end $$;
 
-create function spillway.count_ended(d int) returns jsonb language sql
-begin atomic
-  select jsonb_build_object(
+create function spillway.count_ended(d int) returns jsonb language plpgsql as $$
+begin
+  return jsonb_build_object(
     'done', (select count(*) from spillway.items where demand = d and state = 'done'),
     'dead', (select count(*) from spillway.items where demand = d and state = 'dead'),
     'cancelled', (select count(*) from spillway.items where demand = d and state = 'cancelled'),
@@ -92,7 +93,7 @@ begin atomic
         where demand = d and state = 'dead') failed
       where code is not null
       group by state, code, pattern order by count(*) desc limit 2000) g));
-end;
+end $$;
 
 -- Counts the rows of the first `most` kinds, of which those in `known` come first, and the rest
 -- under the name null. It also finds the batches for which a parent has waited in vain.

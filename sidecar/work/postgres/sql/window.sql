@@ -66,7 +66,7 @@ end $$;
 
 -- It changes and locks nothing. The caller passes the rows that it returns as blocked to `block`.
 create function spillway.load(d int, priorities smallint[], keys text[],
-  from_us bigint[], counts int[], known bigint[], max_bytes int)
+  from_us bigint[], counts int[], known bigint[], max_bytes int, has_room_for_one boolean default true)
 returns setof spillway.loaded language plpgsql as $$
 declare
   r spillway.loaded;
@@ -101,7 +101,7 @@ begin
       return next spillway.without_item(r);
       continue;
     end if;
-    if bytes = 0 or bytes + r.size <= max_bytes then
+    if (bytes = 0 and has_room_for_one) or bytes + r.size <= max_bytes then
       return next r;
     else
       return next spillway.without_item(r);
@@ -316,7 +316,8 @@ end $$;
 create function spillway.wake(d int, most int, unserved text[], probes int) returns int
 language plpgsql as $$
 declare
-  of_kind text := '';
+  of_kind text := (select coalesce(unserved_kind, '') from spillway.items
+    where demand = d and state = 'delayed' order by 1 limit 1);
   woken int := 0;
 begin
   while of_kind is not null and woken < most loop
@@ -327,6 +328,28 @@ begin
     order by 1 limit 1;
   end loop;
   return woken;
+end $$;
+
+-- Returns the Demands in which a survey may find something.
+create function spillway.poll(demands int[]) returns int[] language plpgsql as $$
+declare
+  t timestamptz := clock_timestamp();
+begin
+  return array(select d from unnest(demands) d where coalesce(
+    (select true from spillway.items where demand = d and state = 'ready'
+      order by priority desc limit 1),
+    (select true from spillway.items where demand = d and state = 'unmerged'
+      order by state_at limit 1),
+    (select true from spillway.items where demand = d and deadline_at <= t and state < 'leased'
+      order by deadline_at limit 1),
+    -- Rows of unserved kinds are last in this order, and only a survey knows which are probed.
+    (select unserved_kind is not null or exists (select from generate_series(0, 9) p, lateral (
+        select from spillway.items
+        where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = ''
+          and priority = p and state_at <= t
+        order by state_at limit 1) due)
+      from spillway.items where demand = d and state = 'delayed'
+      order by coalesce(unserved_kind, '') desc limit 1)));
 end $$;
 
 -- It needs no term: a row that is due is ready, whoever is the primary.
@@ -348,6 +371,9 @@ declare
 begin
   for level in select * from jsonb_to_recordset(cursors)
     as c (priority smallint, key text, "untilUs" bigint)
+    -- Most priorities have no rows. A lookup from the end crosses few dead ones.
+    where (select true from spillway.items where demand = d and state = 'ready'
+      and priority = c.priority order by fairness_key desc, ready_at desc limit 1)
   loop
     until := coalesce(spillway.from_us(level."untilUs"), 'infinity');
     after := level.key;
@@ -379,7 +405,8 @@ begin
   return jsonb_build_object('lanes', lanes, 'addIds', adds,
     'hasMoreDue', woken >= most_woken or cardinality(adds) = 500, 'overdueIds', array(
       select id from spillway.items where demand = d and deadline_at <= t and state < 'leased'
-      order by deadline_at limit 500));
+      order by deadline_at limit 500),
+    'tookMs', spillway.in_ms(clock_timestamp() - t));
 end $$;
 
 -- Surveys several Demands. It is a procedure so that it can commit, and so unlock the rows that have

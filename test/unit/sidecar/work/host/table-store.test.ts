@@ -11,12 +11,13 @@ const fast = { perSecond: 100, burst: 1 };
 async function reportsStall(limits: PartialDemandOptions, prepare?: (rig: DemandRig) => unknown) {
   const options = { ...limits, lease: { durationMs: 600_000 } };
   const [time, rig] = [new FakeTime(), new DemandRig(options)];
-  const query = (text: string, [, blockedKeys]: [number, string[]]) => {
-    if (!text.includes("count_waiting")) return Promise.resolve([]);
-    return Promise.resolve([{ counts: { free: blockedKeys.includes("a") ? 0 : 1 }, tookMs: 0 }]);
-  };
+  const call = ([, blockedKeys]: [number, string[]]) =>
+    Promise.resolve([{ counts: { free: blockedKeys.includes("a") ? 0 : 1 }, tookMs: 0 }]);
   const components = {
-    database: () => ({ register: () => Promise.resolve({ id: 1 }), upkeep: { query } }),
+    database: () => ({
+      register: () => Promise.resolve({ id: 1 }),
+      shared: { countWaiting: { call } },
+    }),
     self: { nodeId: "web-0", incarnation: 7 },
     clock: time,
     timers: time,

@@ -3,8 +3,8 @@ import { Upkeep } from "../../../../../sidecar/work/postgres/upkeep.ts";
 import { queueOptions } from "../../../../support/engine-options.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
 
-function newUpkeep(time: FakeTime, query: unknown, grantCount: () => number | undefined) {
-  const table = { registration: () => Promise.resolve({ id: 1 }), database: { upkeep: { query } } };
+function newUpkeep(time: FakeTime, shared: object, grantCount: () => number | undefined) {
+  const table = { registration: () => Promise.resolve({ id: 1 }), database: { shared } };
   return new Upkeep(table as never, {
     clock: time,
     timers: time,
@@ -19,14 +19,14 @@ function newUpkeep(time: FakeTime, query: unknown, grantCount: () => number | un
 test("rows stand still while every count finds free ones and the window grants nothing", async () => {
   const time = new FakeTime();
   const now: { free: number; grantCount?: number } = { free: 5, grantCount: 0 };
-  const query = () => Promise.resolve([{ counts: { free: now.free }, tookMs: 0 }]);
-  const upkeep = newUpkeep(time, query, () => now.grantCount);
+  const call = () => Promise.resolve([{ counts: { free: now.free }, tookMs: 0 }]);
+  const upkeep = newUpkeep(time, { countWaiting: { call } }, () => now.grantCount);
   const secondsAfter = async (change: Partial<typeof now>, ms: number) => {
     Object.assign(now, change);
     await time.elapse(ms);
     return upkeep.standstillSeconds;
   };
-  expect(await secondsAfter({}, 65_000)).toBe(60);
+  expect(await secondsAfter({}, 65_000)).toBe(59);
   expect(await secondsAfter({ grantCount: 1 }, 0)).toBeUndefined();
   expect(await secondsAfter({}, 20_000)).toBe(10);
   expect(await secondsAfter({ free: 0 }, 20_000)).toBeUndefined();
@@ -37,14 +37,31 @@ test("rows stand still while every count finds free ones and the window grants n
 test("a sweep that times out is repeated smaller", async () => {
   const time = new FakeTime();
   const sizes: unknown[] = [];
-  const query = async (text: string, values: unknown[]) => {
-    if (!text.includes("sweep")) return [];
+  const call = async (values: unknown[]) => {
     sizes.push(values.at(-1));
     await new Promise<void>((resolve) => void time.after(120_000, resolve));
     throw new Error("Query read timeout");
   };
-  const upkeep = newUpkeep(time, query, () => 0);
+  const upkeep = newUpkeep(time, { sweep: { call } }, () => 0);
   await time.elapse(140_000);
   upkeep.close();
   expect(sizes).toEqual([5_000, 1_250]);
+});
+
+test("idle Demands count and sweep at the same moments, and a change is counted in a second", async () => {
+  const time = new FakeTime();
+  const timesMs = new Set<number>();
+  const call = async (_: unknown, { share }: { share: number }) => {
+    if (share === 0) timesMs.add(time.nowMs());
+    return [{ counts: {}, tookMs: 1, value: 0 }];
+  };
+  const shared = { countEnded: { call }, sweep: { call } };
+  const first = newUpkeep(time, shared, () => 0);
+  await time.elapse(3_456);
+  const second = newUpkeep(time, shared, () => 0);
+  await time.elapse(20_000);
+  second.changed();
+  await time.elapse(3_000);
+  for (const it of [first, second]) it.close();
+  expect([...timesMs]).toEqual([10_000, 20_000, 25_000]);
 });

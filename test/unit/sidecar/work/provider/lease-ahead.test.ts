@@ -54,7 +54,23 @@ test("a worker with short items does not wait for the queue, and runs one in eac
 });
 
 test.each([
-  { when: "items take longer than 10 ms", runMs: 11, more: {} },
+  { runsMs: [12] },
+  { runsMs: [39] },
+  { runsMs: [4, 12, 2, 30, 7, 1, 18, 5, 45, 9] },
+  // An item that waits behind the longest is given back.
+  { runsMs: [4, 12, 2, 30, 7, 1, 18, 5, 80, 9] },
+])("a slot hardly waits between items of $runsMs ms, and each runs once", async ({ runsMs }) => {
+  const { time, starts, startWorker, spanMs } = await rig(101);
+  await startWorker("worker", (nth) => runsMs[nth % runsMs.length] ?? 0);
+  await time.elapse(8_000);
+  expect(starts.map(({ attempt }) => attempt)).toEqual(Array(101).fill(1));
+  const workMs = (100 * runsMs.reduce((sum, it) => sum + it)) / runsMs.length;
+  // A round trip after each item would add 260 ms.
+  expect(spanMs() - workMs).toBeLessThan(130);
+});
+
+test.each([
+  { when: "items take longer than 40 ms", runMs: 41, more: {} },
   { when: "the Demand has maxRunning", runMs: 1, more: { maxRunning: { demand: 50 } } },
   {
     when: "the Demand has a rate limit",
@@ -79,9 +95,9 @@ test("no item that was leased ahead starts after its worker has held the fairnes
 
 test("a worker that turns slow keeps no item from an idle one, and costs none an attempt", async () => {
   const { time, starts, seen, startWorker, spanMs, items } = await rig(40);
-  // The idle one takes 12 ms for each item, so it leases nothing ahead itself.
+  // The idle one takes 42 ms for each item, so it leases nothing ahead itself.
   await startWorker("slow", (nth) => (nth < 20 ? 1 : 10_000));
-  await startWorker("idle", () => 12);
+  await startWorker("idle", () => 42);
   await time.elapse(3_000);
   const slowAtMs = starts.findLast(({ worker }) => worker === "slow")?.atMs ?? NaN;
   const later = starts.filter(({ atMs }) => atMs > slowAtMs);
@@ -89,7 +105,7 @@ test("a worker that turns slow keeps no item from an idle one, and costs none an
   expect(starts.filter(({ worker }) => worker === "slow")).toHaveLength(20);
   expect(starts.map(({ attempt }) => attempt)).toEqual(Array(40).fill(1));
   expect(await items()).toMatchObject(Array(40).fill({ value: { acquired: 1 } }));
-  expect(spanMs()).toBeLessThan(1_000);
+  expect(spanMs()).toBeLessThan(1_500);
   // Each start follows the last after its run and a round trip, or when the items come back.
   const gapsMs = later.slice(1).map(({ atMs }, at) => atMs - (later[at]?.atMs ?? NaN));
   expect(Math.max(...gapsMs)).toBeLessThan(55);

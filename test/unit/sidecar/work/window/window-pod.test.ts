@@ -245,6 +245,7 @@ let lastId = 0;
 function fill({ running, tick, end }: Rig, request: Uint8Array, nowMs: number): void {
   const lane = { priority: 4, key: "", fromUs: 0 };
   tick(nowMs);
+  if (running.has("poll")) end(nowMs, "poll", {});
   end(nowMs, "survey", { lanes: [lane], overdueIds: [], addIds: [], hasMoreDue: false });
   for (let load = running.get("load"); load?.name === "load"; load = running.get("load")) {
     const fitting = Math.max(1, Math.floor(load.maxBytes / request.length));

@@ -1,0 +1,132 @@
+/** The Demands of one pod share statements on a real server. */
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { realClock, realTimers, silentLogger } from "../../../runtime/index.ts";
+import { blankRecord } from "../../../sidecar/work/items/state-records.ts";
+import { Adds, Database, DemandTable } from "../../../sidecar/work/postgres/index.ts";
+import type { RowChange } from "../../../sidecar/work/window/index.ts";
+import type { Json } from "../../support/manifests.ts";
+import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
+import { skipUnless } from "../../support/skip-unless.ts";
+
+const time = { clock: realClock, timers: realTimers };
+let server: PostgresServer;
+let lastDemand = 0;
+
+async function sql(text: string, ...values: unknown[]): Promise<Json[]> {
+  return (await server.poolOf("shop").query(text, values)).rows;
+}
+
+async function newPrimary(database: Database) {
+  const table = new DemandTable(`demand-${(lastDemand += 1)}`, {
+    database,
+    self: { nodeId: "a", incarnation: 1 },
+    clock: realClock,
+    logger: silentLogger,
+    readRequest: (request) => ({ request, contractTag: 0 }),
+    deadlineMs: () => undefined,
+  });
+  const claimed = await table.run<"claim">({ name: "claim", term: 0, mayTake: true });
+  const [term, adds] = [claimed.result?.term?.number ?? 0, new Adds(table, time)];
+  const lanes = [{ priority: 4, key: "", fromUs: 0, count: 10 }];
+  const load = async (maxBytes = 1_000) => {
+    const limits = { knownIds: [], followers: 0, maxBytes };
+    return (await table.run<"load">({ name: "load", term, lanes, ...limits })).result?.rows ?? [];
+  };
+  const add = (text = table.name, options = {}) =>
+    adds.add({ request: Buffer.from(text), options, contractTag: 0 }, undefined);
+  /** Ends the item of a row. @returns whether the write was committed. */
+  const write = async (id: number, record = blankRecord("", "done")) => {
+    const rows = [{ id, sequence: 1, record } as RowChange];
+    const ended = await table.run({ name: "write", term, rows, merges: [], states: [] });
+    return ended.result !== undefined;
+  };
+  return { table, id: (await table.registration()).id, add, load, write };
+}
+
+/** It is the primary of three Demands, each with one row. */
+async function newPod() {
+  const uriFile = server.writeFile("db.uri", server.uriOf("shop"));
+  const database = new Database({ uriFile }, "shop", time);
+  onTestFinished(() => database.close());
+  const start = () => newPrimary(database);
+  const all = await Promise.all([start(), start(), start()]);
+  await Promise.all(all.map((it) => it.add()));
+  const ids = await Promise.all(all.map(async (it) => (await it.load())[0]?.id ?? 0));
+  const writers = "select distinct xmin::text from spillway.items where id = any ($1)";
+  return {
+    all,
+    ids,
+    statements: vi.spyOn(database.rows, "queryLate").mock.calls,
+    transactions: async () => (await sql(writers, ids)).length,
+    writeAll: (record?: Json) => all.map((it, at) => it.write(ids[at] ?? 0, record)),
+  };
+}
+
+async function inOpenTransaction(text: string) {
+  const session = await server.poolOf("shop").connect();
+  onTestFinished(() => session.release(true));
+  await session.query(`begin; ${text}`);
+  return session;
+}
+
+skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
+  beforeAll(async () => {
+    server = await PostgresServer.start();
+    await server.createHostileDatabase("shop");
+  });
+
+  afterAll(() => server.remove());
+
+  test("they share an add, a load and a write, and each gets its own rows", async () => {
+    const { all, statements, transactions, writeAll } = await newPod();
+    expect(await transactions()).toBe(1);
+    const loaded = await Promise.all(all.map((it) => it.load()));
+    expect(statements).toHaveLength(1);
+    const texts = loaded.flat().map(({ item }) => new TextDecoder().decode(item?.record.request));
+    expect(texts).toEqual(all.map(({ table }) => table.name));
+    expect(await Promise.all(writeAll())).toEqual([true, true, true]);
+    expect(await transactions()).toBe(1);
+  });
+
+  test("large loads and writes have statements of their own, as has a row beyond the limit", async () => {
+    const { all, statements, transactions, writeAll } = await newPod();
+    await Promise.all(all.map((it) => it.load(10_000_000)));
+    expect(statements).toHaveLength(3);
+    const loaded = await Promise.all(all.map((it) => it.load(1)));
+    expect(loaded.flat().filter(({ item }) => item !== undefined)).toHaveLength(3);
+    expect(statements).toHaveLength(3 + 1 + 3);
+    await Promise.all(writeAll({ ...blankRecord("", "done"), batch: "x".repeat(600_000) }));
+    expect(await transactions()).toBe(3);
+  });
+
+  test.each([
+    ["has lost its term", "update spillway.terms set term = 1 where demand = ID"],
+    ["has lost its row", "delete from spillway.items where demand = ID"],
+    ["meets an error", "alter table spillway.items add check (demand <> ID) not valid"],
+  ])("a write that %s fails alone", async (_, fault) => {
+    const { all, writeAll } = await newPod();
+    await sql(fault.replace("ID", String(all[1].id)));
+    expect(await Promise.all(writeAll())).toEqual([true, false, true]);
+  });
+
+  test("a write that meets a locked row lets the others pass, and is committed later", async () => {
+    const { ids, writeAll } = await newPod();
+    const lock = `select from spillway.items where id = ${ids[0]} for update`;
+    const session = await inOpenTransaction(lock);
+    const [locked, ...others] = writeAll();
+    expect(await Promise.all(others)).toEqual([true, true]);
+    await session.query("commit");
+    expect(await locked).toBe(true);
+  });
+
+  test("an add whose key an open transaction has is refused alone, after the others", async () => {
+    const { all } = await newPod();
+    await inOpenTransaction(
+      `select spillway.add('${all[0].table.name}', '1', idempotency_key => 'k')`,
+    );
+    const ends: boolean[] = [];
+    const options = { idempotencyKey: "k" };
+    await Promise.all(all.map(async (it) => ends.push((await it.add("1", options)).ok)));
+    expect(ends).toEqual([true, true, false]);
+  });
+});
