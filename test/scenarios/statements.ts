@@ -24,7 +24,7 @@ const since = (state: string, age: string) => `state = '${state}', state_at = ${
 const idsOf = (rows: Json[]) => rows.map(({ id }) => id);
 const request = Buffer.from("{}");
 const described = (...adds: object[]) =>
-  JSON.stringify(adds.map((it) => ({ start: 1, length: 2, contractTag: 0, ...it })));
+  JSON.stringify(adds.map((it) => ({ at: 0, start: 1, length: 2, contractTag: 0, ...it })));
 
 /** Sends a page of a batch. Without `next`, it is the last. */
 function page(table: BareTable, id: string, { number = 0, count = 1, next = "" } = {}) {
@@ -95,8 +95,8 @@ rule("a statement is refused in an old term, and after a restart of the server",
   const codesIn = async (held: number) => [
     await refusalOf(table.call("start", held, 0)),
     await refusalOf(table.call("block", held, [id], 9)),
-    await refusalOf(table.call("write", held, [], ...Array(12), null)),
-    await refusalOf(table.call("write", held, [], ...Array(12), "{}")),
+    await refusalOf(table.write(held, [])),
+    await refusalOf(table.write(held, [], [], {})),
   ];
   expect(await codesIn(1)).toEqual(Array(4).fill("SW001"));
   await table.update("terms", "server_start = 'epoch'");
@@ -107,16 +107,16 @@ rule("a statement is refused in an old term, and after a restart of the server",
 
 rule("a statement that changes rows locks its term", async (table, queue) => {
   const id = await table.add("ordering_key => 'account'");
-  const calls: [string, ...unknown[]][] = [
-    ["block", [id], 9],
-    ["write", [], ...Array(12), "{}"],
-    ["write", [id], ["done"], ...Array(12)],
-  ];
-  for (const [name, ...values] of calls) {
+  const calls = {
+    block: (term: number) => table.call("block", term, [id], 9),
+    "a rare write": (term: number) => table.write(term, [], [], {}),
+    write: (term: number) => table.write(term, [id], ["done"]),
+  };
+  for (const [name, call] of Object.entries(calls)) {
     const term = await table.claim();
     // A row has its last locker in `xmax`, and a new version has none.
     await table.update("terms", "term = term");
-    await table.call(name, term, ...values);
+    await call(term);
     const text = "select from spillway.terms where demand = $1 and xmax <> 0";
     expect(await queue.sql(text, table.id), name).toHaveLength(1);
   }
@@ -129,7 +129,7 @@ rule(
       `fence(${table.id}, ${await table.claim()}, true)`,
       `register('${table.name}', 'shop', null)`,
       `claim(${table.id}, 'a', 1, 0, true)`,
-      `add_all(${table.id}, '[]', '', false)`,
+      `add_all('{${table.id}}', '[]', '', false)`,
       `call_batch(${table.id}, 'send', true, null, null, null, null, null)`,
       `cancel_batch(${table.id}, 'send')`,
     ];
@@ -238,7 +238,7 @@ rule("only an open or a dead row keeps its request", async (table) => {
   const states = ["ready", "delayed", "leased", "dead", "done", "cancelled", "expired"];
   for (const _ of states) await table.add();
   const ids = await table.column("items", "id");
-  await table.call("write", await table.claim(), ids, states, ...Array(12));
+  await table.write(await table.claim(), ids, states);
   expect(await table.column("items", "length(request)")).toEqual([2, 2, 2, 2, null, null, null]);
 });
 
@@ -279,7 +279,7 @@ rule(
     expect(await table.column("items", "state")).toEqual(["ready", "blocked", "blocked", "ready"]);
     const before = "select spillway.row_before(it)::int as id from unnest($1::bigint[]) it";
     expect(idsOf(await queue.sql(before, [first, third]))).toEqual([null, first]);
-    const { freed } = await table.call("write", term, [first], ["done"], ...Array(12));
+    const { freed } = await table.write(term, [first], ["done"]);
     expect(freed).toMatchObject([{ priority: 4, key: "" }]);
     expect(await table.column("items", "state")).toEqual(["done", "ready", "blocked", "ready"]);
   },
@@ -291,18 +291,44 @@ rule(
     const [term, add] = [await table.claim(), () => table.add("ordering_key => 'account'")];
     const [first, second] = [await add(), await add()];
     await table.call("block", term, [second], 0);
-    await table.call("write", term, [], ...Array(12), { deleted: [first] });
+    await table.write(term, [], [], { deleted: [first] });
     expect(await table.column("items", "state")).toEqual(["ready"]);
   },
 );
+
+rule("in a shared add or write, each Demand has its own rows and results", async (table, queue) => {
+  const register = "select id from spillway.register($1, 'shop', 5000)";
+  const demands = [table.id, (await queue.sql(register, `${table.name}-2`))[0].id];
+  const claim = "select spillway.claim(id, 'a', 1, 0, true) from unnest($1::int[]) id";
+  const terms = (await queue.sql(claim, demands)).map((it) => it.claim.term);
+  const adds = [0, 0, 1, 1].map((at, n) => {
+    return { at, receipt: `${n % 2}`, options: { orderingKey: "k", fairnessKey: `f${at}` } };
+  });
+  const addAll = "select id::int from spillway.add_all($1, $2, $3, false)";
+  const ids = idsOf(await queue.sql(addAll, demands, described(...adds), request));
+  expect(idsOf(await queue.sql(addAll, demands, described(...adds), request))).toEqual(ids);
+  const block = `update spillway.items set state = 'blocked' where id = $1
+    returning demand, spillway.in_ms(deadline_at - ready_at) as ms`;
+  expect(await queue.sql(block, ids[1])).toEqual([{ demand: demands[0], ms: null }]);
+  expect(await queue.sql(block, ids[3])).toEqual([{ demand: demands[1], ms: 5_000 }]);
+  const text = `select spillway.write($1, $2, $3, '{done, done}', ${"null, ".repeat(11)} $4)`;
+  const pause = { states: [{ sequence: 1, record: "" }] };
+  const [{ write }] = await queue.sql(text, demands, terms, [ids[0], ids[2]], [null, pause]);
+  expect(write).toMatchObject([
+    { freed: [{ key: "f0" }] },
+    { freed: [{ key: "f1" }], spareRows: [] },
+  ]);
+  const records = "select demand from spillway.records where demand = any ($1)";
+  expect(await queue.sql(records, demands)).toEqual([{ demand: demands[1] }]);
+});
 
 rule("a write frees all next rows, but its response stays small", async (table, queue) => {
   const add = "spillway.add($1, '{}', ordering_key => 'k' || n % 70, fairness_key => 'f' || n)";
   await queue.sql(`select ${add} from generate_series(1, 140) n`, table.name);
   const [term, ids] = [await table.claim(), await table.column("items", "id")];
   await table.call("block", term, ids.slice(70), 9);
-  const ends = [ids.slice(0, 70), Array(70).fill("done")];
-  expect((await table.call("write", term, ...ends, ...Array(12))).freed).toHaveLength(64);
+  const ends = [ids.slice(0, 70), Array(70).fill("done")] as const;
+  expect((await table.write(term, ...ends)).freed).toHaveLength(64);
   expect(await table.column("items", "state")).not.toContain("blocked");
 });
 
@@ -430,7 +456,7 @@ rule("the rows say whether a batch is open, whatever its counts say", async (tab
 rule("a child that is discarded before its death was written counts as dead", async (table) => {
   await page(table, "send");
   const deleted = await table.column("items", "id");
-  await table.call("write", await table.claim(), [], ...Array(12), { deleted });
+  await table.write(await table.claim(), [], [], { deleted });
   expect(await look(table, "send")).toMatchObject({ open: 0, dead: 1 });
 });
 

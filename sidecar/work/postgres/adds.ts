@@ -8,11 +8,10 @@ import type { Clock } from "../../../runtime/pure/ports.ts";
 import { type ItemState, itemStates } from "../core/item.ts";
 import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
 import { StatementSize } from "../window/index.ts";
-import type { Inserted } from "./database.ts";
+import type { Inserted, RowAdd } from "./add-statement.ts";
 import type { DemandTable } from "./demand-table.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
-import type { AddOptions } from "../core/add-options.ts";
 import type { AddOrigin } from "../queue/demand-events.ts";
 
 const batchLimits = { adds: 1_000, bytes: 8 * 1_048_576 } as const;
@@ -26,14 +25,6 @@ const retryMs = 250;
 const lockWaitMs = 1_000;
 
 export type Added = WorkResult<{ readonly ticket: string; readonly state: ItemState }>;
-
-export interface RowAdd {
-  readonly request: Uint8Array;
-  readonly options: AddOptions;
-  readonly contractTag: number;
-  /** Only with an idempotency key. */
-  readonly digest?: string | undefined;
-}
 
 interface PendingAdd extends RowAdd {
   readonly receipt: string;
@@ -141,14 +132,14 @@ export class Adds {
     let isSent = false;
     try {
       const { id } = await table.registration();
-      const requests = Buffer.concat(batch.map(({ request }) => request));
+      const sizeBytes = batch.reduce((sum, { request }) => sum + request.length, 0);
       isSent = true;
       const share = Math.max(
         batch.length / this.#size.of(batchLimits.adds),
-        requests.length / this.#size.of(batchLimits.bytes),
+        sizeBytes / this.#size.of(batchLimits.bytes),
       );
       const rows = await table.database.shared.add.call(
-        [id, describeAdds(batch), requests, isCareful],
+        { id, adds: batch, isCareful },
         isCareful ? { share: 1 } : { share, lockWaitMs },
       );
       for (const [index, add] of batch.entries()) this.#end(add, this.#resultOf(rows[index], add));
@@ -180,24 +171,6 @@ export class Adds {
     if (this.#pending.delete(add)) this.#pendingBytes -= add.request.length;
     add.resolve(added);
   }
-}
-
-/** The adds without their requests, as `spillway.add_all` takes them. */
-export function describeAdds(batch: readonly (RowAdd & { readonly receipt?: string })[]): string {
-  let end = 1;
-  return JSON.stringify(
-    batch.map(({ request: { length }, options, contractTag, receipt, digest }) => {
-      const { $typeName: _, ...named } = options;
-      return {
-        start: (end += length) - length,
-        length,
-        contractTag,
-        receipt,
-        digest,
-        options: named,
-      };
-    }),
-  );
 }
 
 function away({ mayExist }: PendingAdd, cause: string): WorkRefusal {

@@ -8,7 +8,7 @@ import { unknownBatch } from "../items/batches.ts";
 import { ancestorKeyRefusal, batchTooLarge } from "../queue/batch-calls.ts";
 import { optionsOfAdd, pageBytes } from "../queue/item-validation.ts";
 import { rowIdOf } from "../window/index.ts";
-import { describeAdds } from "./adds.ts";
+import { addArguments } from "./add-statement.ts";
 import type { DemandTable } from "./demand-table.ts";
 import { DatabaseError } from "./problems.ts";
 import { callOf } from "./shared-calls.ts";
@@ -94,8 +94,7 @@ export class BatchCalls {
       isOwnParent ? rowIdOf(parentTicket) : undefined,
       number,
       next === undefined ? undefined : Buffer.from(next),
-      describeAdds(adds),
-      Buffer.concat(items.map(({ request }) => request)),
+      ...addArguments([adds]),
     ];
   }
 }

@@ -1,13 +1,14 @@
 /** The one database of a pod. It has four connections, so that no kind of work holds up another. */
 import type { Lane, ResultOf } from "../window/index.ts";
 import type { AddressFiles } from "./address.ts";
+import { addsForm } from "./add-statement.ts";
 import { Connection, type Time } from "./connection.ts";
 import { Polls } from "./polls.ts";
 import { applySchema, DatabaseError } from "./problems.ts";
-import { columnNames, type Columns } from "./rows.ts";
+import { columnNames, type Columns, type EncodedWrite, writeArguments } from "./rows.ts";
 import { schemaVersion } from "./schema.ts";
-import { shareFunction, shareStatement } from "./shared-calls.ts";
-import type { EndedCounts, LabelCounts, WaitingCounts } from "./upkeep.ts";
+import { callOf, listOf, SharedCalls, unionOf } from "./shared-calls.ts";
+import type { EndedCounts, LabelCounts, WaitingCounts } from "./counts.ts";
 
 const timeoutMs = 10_000;
 /** A count reads every row of its states. */
@@ -27,12 +28,6 @@ interface Claimed {
   readonly node: string;
   readonly incarnation: number;
   readonly remainingMs: number;
-}
-
-export interface Inserted {
-  readonly id: number | null;
-  readonly secret: Buffer | null;
-  readonly state: string;
 }
 
 /** The id of a spare row, and its secret in hex. */
@@ -125,22 +120,32 @@ function sharedCallsOf(
       pg_catalog.jsonb_agg(spillway.claim(id, node, incarnation, term, "mayTake")) as results
     from pg_catalog.jsonb_to_recordset($1)
       as c (id int, node pg_catalog.text, incarnation bigint, term bigint, "mayTake" boolean)`;
-  const count = <Counts>(name: string) =>
-    shareFunction<{ counts: Counts; tookMs: number }>(upkeep, name, {
-      columns: `value as counts, spillway.statement_ms() as "tookMs"`,
-    });
+  const inJson = <Result>(text: string) =>
+    listOf<{ id: number } & Record<string, unknown>, Result>((calls) => ({
+      text,
+      values: [JSON.stringify(calls)],
+    }));
+  const surveys = inJson<ResultOf<"survey">>("call spillway.survey_all($1, null)");
+  const writes = listOf<EncodedWrite, Written>((calls) => {
+    const values = writeArguments(calls);
+    return { text: `select ${callOf("write", values)} as results`, values };
+  });
+  const count = <Counts>(name: string) => {
+    const columns = `value as counts, spillway.statement_ms() as "tookMs"`;
+    return new SharedCalls(upkeep, unionOf<{ counts: Counts; tookMs: number }>(name, columns));
+  };
   return {
-    add: shareFunction<Inserted>(adds, "add_all", { columns: "id, secret, state" }),
-    claim: shareStatement<Claimed | null>(rows, claim),
+    add: new SharedCalls(adds, addsForm),
+    claim: new SharedCalls(rows, inJson<Claimed | null>(claim), Infinity),
     // Each load may return a thousand rows of each priority.
-    load: shareFunction<Columns>(rows, "load", { columns: columnNames, maxCalls: 16 }),
-    block: shareFunction(rows, "block", { maxCalls: 1 }),
-    write: shareFunction<{ value: Written }>(rows, "write"),
-    survey: shareStatement<ResultOf<"survey">>(polls, "call spillway.survey_all($1, null)"),
+    load: new SharedCalls(rows, unionOf<Columns>("load", columnNames), 16),
+    block: new SharedCalls(rows, unionOf("block"), 1),
+    write: new SharedCalls(rows, writes),
+    survey: new SharedCalls(polls, surveys, Infinity),
     countWaiting: count<WaitingCounts>("count_waiting"),
     countEnded: count<EndedCounts>("count_ended"),
     countLabels: count<LabelCounts>("count_labels"),
-    sweep: shareFunction<{ value: number }>(upkeep, "sweep"),
+    sweep: new SharedCalls(upkeep, unionOf<{ value: number }>("sweep")),
   };
 }
 

@@ -16,10 +16,11 @@ import { DatabaseError } from "./problems.ts";
 import {
   columnNames,
   type Columns,
+  type EncodedWrite,
+  encodeWrite,
   type RequestReader,
   rowOf,
   RowTickets,
-  writeArguments,
 } from "./rows.ts";
 import { callOf } from "./shared-calls.ts";
 
@@ -151,10 +152,10 @@ export class DemandTable {
       return this.#withKeyRows(id, rows, { adds: maxReadAdds, bytes: maxBytes });
     },
     write: async (write, { id }) => {
-      const values = writeArguments(write);
-      const options = { share: shareOfWrite(write, values), lockWaitMs };
-      const [row] = await this.database.shared.write.call([id, write.term, ...values], options);
-      return { freed: row?.value.freed ?? [], spareRows: this.#namesOf(row?.value.spareRows) };
+      const encoded = encodeWrite(id, write);
+      const options = { share: shareOfWrite(write.rows.length, encoded), lockWaitMs };
+      const written = await this.database.shared.write.call(encoded, options);
+      return { freed: written?.freed ?? [], spareRows: this.#namesOf(written?.spareRows) };
     },
     poll: ({ periodMs }, { id }) => this.database.polls.wait(id, periodMs).then(() => ({})),
     survey: async (survey, { id }) => {
@@ -234,12 +235,11 @@ export class DemandTable {
   }
 }
 
-function shareOfWrite({ rows }: Statement<"write">, values: readonly unknown[]): number {
-  const sizes = values.map((it) => (typeof it === "string" || Buffer.isBuffer(it) ? it.length : 0));
-  const keyed = rows.filter(({ record }) => record?.options?.orderingKey !== undefined);
+function shareOfWrite(rows: number, { changes, rare = "" }: EncodedWrite): number {
+  const keyed = changes.filter(({ record }) => record.options?.orderingKey !== undefined);
   return Math.max(
-    rows.length / sharedWrite.rows,
+    rows / sharedWrite.rows,
     keyed.length / sharedWrite.orderingKeys,
-    sizes.reduce((sum, it) => sum + it) / sharedWrite.bytes,
+    changes.reduce((sum, { bytes }) => sum + bytes.length, rare.length) / sharedWrite.bytes,
   );
 }

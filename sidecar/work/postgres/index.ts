@@ -2,8 +2,9 @@
 export type { AddressFiles } from "./address.ts";
 export { type Added, Adds } from "./adds.ts";
 export { BatchCalls } from "./batch-calls.ts";
+export type { LabelCounts, RowCounts } from "./counts.ts";
 export { Database } from "./database.ts";
 export { DemandTable } from "./demand-table.ts";
 export { DatabaseError } from "./problems.ts";
 export { dropSql, schemaSql, schemaVersion } from "./schema.ts";
-export { type LabelCounts, type RowCounts, type RowFilter, Upkeep } from "./upkeep.ts";
+export { type RowFilter, Upkeep } from "./upkeep.ts";

@@ -142,11 +142,19 @@ function newRecord(columns: Columns): ItemRecord {
   return record;
 }
 
-/** The arguments of `spillway.write` that follow the term. */
-export function writeArguments(write: Statement<"write">): unknown[] {
+export type EncodedWrite = ReturnType<typeof encodeWrite>;
+
+/** @param id that of the Demand. */
+export function encodeWrite(id: number, write: Statement<"write">) {
   const changes = write.rows.flatMap(({ record, ...change }) =>
     record === undefined ? [] : { ...change, record, bytes: encodeRecord(record) },
   );
+  return { id, term: write.term, changes, rare: rareChanges(write) };
+}
+
+/** The arguments of `spillway.write`. */
+export function writeArguments(writes: readonly EncodedWrite[]): unknown[] {
+  const changes = writes.flatMap((it) => it.changes);
   let end = 1;
   const column = (of: (change: (typeof changes)[number]) => number | string): string =>
     `{${changes.map(of).join(",")}}`;
@@ -156,6 +164,8 @@ export function writeArguments(write: Statement<"write">): unknown[] {
     return values.slice(0, values.findLastIndex((it) => it !== undefined) + 1);
   };
   return [
+    writes.map(({ id }) => id),
+    writes.map(({ term }) => term),
     column(({ id }) => id),
     column(({ record, isBlocked }) => (isBlocked ? "blocked" : record.state)),
     column(({ sequence }) => sequence),
@@ -169,7 +179,7 @@ export function writeArguments(write: Statement<"write">): unknown[] {
     sparse(({ failure }) => failure?.pattern && storable(failure.pattern)),
     sparse(({ record }) => failedMsAgo(record)),
     sparse(({ record }) => (record.isRetryDelay === true ? "true" : undefined)),
-    rareChanges(write),
+    writes.map(({ rare }) => rare),
   ];
 }
 

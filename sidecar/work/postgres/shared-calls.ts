@@ -2,6 +2,8 @@
  * The Demands of a pod share statements, because a connection runs only one in each round trip. Calls
  * of one function join until the connection is free for them, as in a group commit. So a call waits
  * for no timer, and a hundred Demands need about as many round trips as one.
+ * Adds and writes even share their `insert` and `update`, because preparing one for all indexes takes
+ * the server longer than changing a row.
  *
  * **Size.** Each call says which share of a statement it fills, and the others wait for the next.
  *
@@ -13,7 +15,7 @@
  * are repeated after a pause, in which the connection serves the others.
  */
 import type { QueryResultRow } from "pg";
-import type { Connection, Query, Time } from "./connection.ts";
+import type { Connection, Query } from "./connection.ts";
 import { DatabaseError } from "./problems.ts";
 
 const lockedPauseMs = 200;
@@ -26,11 +28,10 @@ export interface CallOptions {
 }
 
 /** How the calls of one function become a statement. */
-interface Form<Input, Result> {
-  readonly maxCalls: number;
+export interface Form<Input, Result, Row> {
   idOf(input: Input): number;
-  /** @param inputs is called when the connection is free. @returns the results by their indexes. */
-  run(inputs: () => readonly Input[]): Promise<(index: number) => Result>;
+  queryOf(inputs: readonly Input[]): Query;
+  resultOf(rows: readonly Row[], index: number, inputs: readonly Input[]): Result;
 }
 
 interface Waiting<Input, Result> extends PromiseWithResolvers<Result> {
@@ -39,19 +40,21 @@ interface Waiting<Input, Result> extends PromiseWithResolvers<Result> {
 }
 
 export class SharedCalls<Input, Result> {
-  readonly #form: Form<Input, Result>;
-  readonly #time: Time;
+  readonly #connection: Connection;
+  readonly #form: Form<Input, Result, QueryResultRow>;
+  readonly #maxCalls: number;
   readonly #waiting: Waiting<Input, Result>[] = [];
   #isRunning = false;
 
-  constructor(form: Form<Input, Result>, time: Time) {
+  constructor(connection: Connection, form: Form<Input, Result, QueryResultRow>, maxCalls = 32) {
+    this.#connection = connection;
     this.#form = form;
-    this.#time = time;
+    this.#maxCalls = maxCalls;
   }
 
   /** @throws {DatabaseError} */
   async call(input: Input, { share = 0, lockWaitMs = 0 }: CallOptions = {}): Promise<Result> {
-    const { clock, timers } = this.#time;
+    const { clock, timers } = this.#connection.time;
     const untilMs = clock.nowMs() + lockWaitMs;
     for (let isRepeat = false; ; isRepeat = true) {
       const { promise, resolve, reject } = Promise.withResolvers<Result>();
@@ -70,23 +73,31 @@ export class SharedCalls<Input, Result> {
   async #runAll(): Promise<void> {
     this.#isRunning = true;
     await new Promise(setImmediate);
-    while (this.#waiting.length > 0) {
-      let calls: Waiting<Input, Result>[] = [];
-      try {
-        const resultOf = await this.#form.run(() => (calls = this.#take()).map((it) => it.input));
-        for (const [index, { resolve }] of calls.entries()) resolve(resultOf(index));
-      } catch (error) {
-        this.#fail(calls, error);
-      }
-    }
+    while (this.#waiting.length > 0) await this.#runNext();
     this.#isRunning = false;
+  }
+
+  async #runNext(): Promise<void> {
+    let calls: Waiting<Input, Result>[] = [];
+    let inputs: Input[] = [];
+    try {
+      const rows = await this.#connection.queryLate(() => {
+        calls = this.#take();
+        inputs = calls.map(({ input }) => input);
+        return this.#form.queryOf(inputs);
+      });
+      for (const [at, { resolve }] of calls.entries())
+        resolve(this.#form.resultOf(rows, at, inputs));
+    } catch (error) {
+      this.#fail(calls, error);
+    }
   }
 
   #take(): Waiting<Input, Result>[] {
     const form = this.#form;
     let [count, filled] = [0, 0];
     for (const { share } of this.#waiting) {
-      if (count > 0 && (count === form.maxCalls || filled + share >= 1)) break;
+      if (count > 0 && (count === this.#maxCalls || filled + share >= 1)) break;
       count += 1;
       filled += share;
     }
@@ -112,37 +123,26 @@ export function callOf(name: string, values: readonly unknown[], earlierValues =
   return `spillway.${name}(${parameters.join(", ")})`;
 }
 
-/** Shares a function whose calls each get their rows. A single value is in the column `value`. */
-export function shareFunction<Row extends QueryResultRow>(
-  connection: Connection,
+/** Calls a function once for each input, which gets its rows. A single value is the column `value`. */
+export function unionOf<Row extends QueryResultRow>(
   name: string,
-  { columns = "value", maxCalls = 32 } = {},
-): SharedCalls<Arguments, Row[]> {
-  const queryOf = (calls: readonly Arguments[]): Query => {
-    const selects = calls.map(
-      (it, at) => `select ${at} as at, ${columns} from ${callOf(name, it, at * it.length)} value`,
-    );
-    return { text: selects.join(" union all "), values: calls.flat() };
+  columns = "value",
+): Form<Arguments, Row[], Row & { at: number }> {
+  return {
+    idOf: ([id]) => id,
+    queryOf(calls) {
+      const selects = calls.map(
+        (it, at) => `select ${at} as at, ${columns} from ${callOf(name, it, at * it.length)} value`,
+      );
+      return { text: selects.join(" union all "), values: calls.flat() };
+    },
+    resultOf: (rows, index) => rows.filter(({ at }) => at === index),
   };
-  const run = async (inputs: () => readonly Arguments[]) => {
-    const rows = await connection.queryLate<Row & { at: number }>(() => queryOf(inputs()));
-    const byCall = Map.groupBy(rows, ({ at }) => at);
-    return (index: number): Row[] => byCall.get(index) ?? [];
-  };
-  return new SharedCalls({ maxCalls, idOf: ([id]) => id, run }, connection.time);
 }
 
-export type JsonCall = { readonly id: number } & Record<string, unknown>;
-
-/** @param text takes small calls as JSON, and returns `results`, with one for each. */
-export function shareStatement<Result>(
-  connection: Connection,
-  text: string,
-): SharedCalls<JsonCall, Result | undefined> {
-  const run = async (inputs: () => readonly JsonCall[]) => {
-    const query = () => ({ text, values: [JSON.stringify(inputs())] });
-    const [row] = await connection.queryLate<{ results: Result[] }>(query);
-    return (index: number) => row?.results[index];
-  };
-  return new SharedCalls({ maxCalls: Infinity, idOf: ({ id }) => id, run }, connection.time);
+/** @param queryOf makes a statement whose column `results` has one element for each input. */
+export function listOf<Input extends { readonly id: number }, Result>(
+  queryOf: (inputs: readonly Input[]) => Query,
+): Form<Input, Result | undefined, { results: Result[] }> {
+  return { idOf: ({ id }) => id, queryOf, resultOf: ([row], index) => row?.results[index] };
 }

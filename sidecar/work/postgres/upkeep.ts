@@ -4,7 +4,6 @@
  */
 import type { Timers } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
-import type { DemandReport } from "../../reports/demand-report.ts";
 import { type ItemState, itemStates } from "../core/item.ts";
 import { batchRetentionMs, stalledLimits } from "../items/batches.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
@@ -12,6 +11,7 @@ import type { FailureGroup } from "../items/failure-counts.ts";
 import { kindLimits } from "../items/kinds.ts";
 import type { ItemFilter } from "../items/item-filter.ts";
 import { nextMultipleMs, rowIdOf, StatementSize } from "../window/index.ts";
+import type { Counted, EndedCounts, LabelCounts, RowCounts, WaitingCounts } from "./counts.ts";
 import type { DemandTable } from "./demand-table.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
@@ -33,39 +33,6 @@ const maxMergeMs = 8_000;
 
 /** A survey that takes this long is reported for a minute. */
 const slowSurvey = { tookMs: 1_000, shownMs: 60_000 } as const;
-
-/** `free` counts the ready rows whose key was not blocked. */
-export type WaitingCounts = Readonly<Record<"ready" | "free" | "blocked" | "delayed", number>>;
-
-export interface EndedCounts
-  extends Readonly<Record<"done" | "dead" | "cancelled" | "expired", number>> {
-  readonly failures: readonly {
-    readonly state: "dead" | "delayed";
-    readonly code: string;
-    readonly pattern: string | null;
-    readonly count: number;
-    readonly ageMs: number;
-  }[];
-}
-
-export interface Counted<Counts> {
-  readonly counts: Counts;
-  /** When the count began. */
-  readonly atMs: number;
-  /** It includes the earlier counts of its statement, but not the wait for the connection. */
-  readonly tookMs: number;
-}
-
-type CountedState = ItemState | "blocked";
-
-/** The rows in each state. A state without rows may be absent. */
-export type RowCounts = Readonly<Partial<Record<CountedState, number>>>;
-
-export interface LabelCounts {
-  /** The name null stands for the kinds beyond the limit. */
-  readonly kinds: readonly { name: string | null; state: CountedState; count: number }[];
-  readonly stalledBatches: NonNullable<DemandReport["stalledBatches"]>;
-}
 
 export interface RowFilter extends ItemFilter {
   /** The states that count if there is no `state`. @default all */

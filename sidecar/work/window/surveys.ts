@@ -24,6 +24,8 @@ export class Surveys {
   #pollAtMs = 0;
   #busyAtMs: number;
   #isAsked = false;
+  /** When the last survey began that was asked for. */
+  #askedAtMs = -Infinity;
   /** The next periodic survey runs only when a poll has ended. */
   #needsPoll = false;
 
@@ -48,12 +50,14 @@ export class Surveys {
     return this.#needsPoll ? this.#periodMs(nowMs) : undefined;
   }
 
-  polled(): void {
-    this.#needsPoll = false;
+  /** A poll just after an add at a sidecar sees the rows that are on their way, so the next decides. */
+  polled(nowMs: number): void {
+    if (nowMs - this.#askedAtMs >= poll.busyMs) this.#needsPoll = false;
   }
 
   started(nowMs: number): void {
     this.#startedAtMs = nowMs;
+    if (this.#isAsked) this.#askedAtMs = nowMs;
     this.#isAsked = false;
   }
 

@@ -215,7 +215,7 @@ export class Window {
     }
     if (ended.statement === this.#poll) {
       this.#poll = undefined;
-      this.#surveys.polled();
+      this.#surveys.polled(nowMs);
     }
     if (ended.statement !== this.#running?.statement) return true;
     if (ended.result === undefined) return false;

@@ -282,7 +282,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
       `survey(1, '[{"priority": 4}]', 500, '{}', 0)`,
       `load(1, '{4}', '{""}', '{0}', '{10}', '{}', 1000)`,
       "fetch(1, '{7}', '{8}', '{}', 1000)",
-      `write(1, ${term}, '{1003}', '{done}', '{1}', '{1}', '{0}', ''${", '{}'".repeat(7)}, null)`,
+      `write(array[${demand}], array[${term}], '{1003}', '{done}', '{1}', '{1}', '{0}', ''${", '{}'".repeat(7)}, null)`,
       "sweep(1, 1e7, 1e7, 1e7, 0, 0)",
       "count_labels(1, '{}', 100, 0, 10)",
       "call_batch(1, 'b1', false, 7, 0, '', '[]', '')",

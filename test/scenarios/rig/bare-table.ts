@@ -20,13 +20,18 @@ export class BareTable {
 
   /** Calls a function of the schema, with the Demand as its first argument. */
   rows(name: string, ...values: unknown[]): Promise<Json[]> {
-    const all = [this.id, ...values];
+    const all = [name === "add_all" || name === "write" ? [this.id] : this.id, ...values];
     const text = `select to_jsonb(it) as it from spillway.${name}(${all.map((_, at) => `$${at + 1}`).join()}) it`;
     return this.#queue.sql(text, ...all).then((rows) => rows.map(({ it }) => it));
   }
 
   async call(name: string, ...values: unknown[]): Promise<Json> {
     return (await this.rows(name, ...values))[0];
+  }
+
+  /** Changes the states of rows. */
+  async write(term: number, ids: unknown[], states: string[] = [], rare?: object): Promise<Json> {
+    return (await this.call("write", [term], ids, states, ...Array(11), [rare ?? null]))[0];
   }
 
   /** @returns the number of a new term. */

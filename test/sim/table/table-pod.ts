@@ -91,8 +91,10 @@ export class TablePod extends ConnectedPod {
   }
 
   #perform(effect: QueuePodEffect | TableEffect): void {
-    if (effect.type === "statement") this.#send(effect.statement);
-    else if (effect.type === "visited") {
+    if (effect.type === "statement") {
+      if (effect.statement.name === "poll") this.#poll(effect.statement);
+      else this.#send(effect.statement);
+    } else if (effect.type === "visited") {
       const { visit, sequences: [sequence] = [] } = effect;
       if (sequence !== undefined) this.#visits.get(visit)?.(sequence);
       const leave = () => this.run(() => this.handle({ type: "leave", visit }));
@@ -103,14 +105,16 @@ export class TablePod extends ConnectedPod {
     } else this.carry(effect, 1);
   }
 
+  /** This poll never ends early, so nothing may depend on that. */
+  #poll(statement: Statement<"poll">): void {
+    const { table } = this.#dependencies;
+    const look = () => (table.hasWork ? this.#send(statement) : this.#poll(statement));
+    this.world.after(statement.periodMs, () => this.run(look));
+  }
+
   /** A statement that is held up may arrive after its timeout, and is then still committed. */
   #send(statement: Statement): void {
     const { table } = this.#dependencies;
-    // This poll never ends early, so nothing may depend on that.
-    if (statement.name === "poll" && !table.hasWork) {
-      this.world.after(statement.periodMs, () => this.run(() => this.#send(statement)));
-      return;
-    }
     let hasEnded = false;
     const end = (ended: EndedStatement): void => {
       if (hasEnded) return;

@@ -176,11 +176,12 @@ begin
 end $$;
 
 -- Inserts adds with one statement, and returns one row for each, in order. `state` is that of its item,
--- or `conflict`.
-create function spillway.insert_adds(d int, adds jsonb, requests bytea, of_batch text)
+-- or `conflict`. The field `at` of an add is the index of its Demand, from 0.
+create function spillway.insert_adds(demands int[], adds jsonb, requests bytea, of_batch text)
 returns table (id bigint, secret bytea, state text) language plpgsql as $$
 declare
-  default_deadline interval;
+  deadlines interval[] := array(select t.default_deadline from unnest(demands) d,
+    lateral (select default_deadline from spillway.demands t where t.id = d limit 1) t);
   ids bigint[] := array(
     select nextval('spillway.ids') from generate_series(1, jsonb_array_length(adds)));
   new_ids bigint[];
@@ -188,19 +189,19 @@ declare
   states text[];
   next_new int := 1;
 begin
-  select t.default_deadline into strict default_deadline from spillway.demands t where t.id = d;
+  if cardinality(deadlines) < cardinality(demands) then raise 'a Demand was dropped'; end if;
   with inserted as (
     insert into spillway.items as i (id, demand, secret, position, state, state_at, recorded_at,
       added_at, run_at, ready_at, deadline_at, contract_tag, priority, fairness_key, ordering_key,
       idempotency_key, unique_key, keeps_existing, digest, receipt, kind, options, batch, request)
-    select ids[n], d, spillway.new_secret(),
+    select ids[n], demands[at + 1], spillway.new_secret(),
       case when num_nonnulls(o ->> 'orderingKey', unique_key) > 0 then ids[n] end,
       case when unique_key is not null then 'unmerged'::spillway.state
         when ready_at > t then 'delayed' else 'ready' end,
       case when unique_key is not null then t when ready_at > t then ready_at end, t,
       case when num_nonnulls(receipt, o ->> 'idempotencyKey', unique_key) > 0 then t end,
       run_at, ready_at,
-      coalesce(t + spillway.ms((o ->> 'deadlineMs')::float8), ready_at + default_deadline),
+      coalesce(t + spillway.ms((o ->> 'deadlineMs')::float8), ready_at + deadlines[at + 1]),
       tag, coalesce((o ->> 'priority')::int, 4), coalesce(o ->> 'fairnessKey', ''),
       o ->> 'orderingKey', o ->> 'idempotencyKey', unique_key, (o ->> 'keepExisting')::boolean,
       digest, receipt, o ->> 'kind',
@@ -212,8 +213,8 @@ begin
         to_timestamp((o ->> 'runAtEpochMs')::float8 / 1000) as run_at,
         spillway.ms((o ->> 'delayMs')::float8) as delay
       from rows from (jsonb_to_recordset(adds)
-        as (start int, length int, "contractTag" int, receipt text, digest text, options jsonb)
-      ) with ordinality a (start, length, tag, receipt, digest, o, n)) given,
+        as (at int, start int, length int, "contractTag" int, receipt text, digest text, options jsonb)
+      ) with ordinality a (at, start, length, tag, receipt, digest, o, n)) given,
       lateral (select greatest(t, run_at, t + delay) as ready_at) due
     on conflict do nothing
     returning i.id, i.secret, spillway.added_state(i.state, i.ready_at > i.recorded_at) as state)
@@ -227,19 +228,20 @@ begin
       next_new := next_new + 1;
     else
       -- This fails if that row has just been deleted. The sidecar then sends its adds again.
-      select * into strict id, secret, state from spillway.earlier_add(d, adds -> (n - 1));
+      select * into strict id, secret, state
+      from spillway.earlier_add(demands[(adds -> (n - 1) ->> 'at')::int + 1], adds -> (n - 1));
     end if;
     return next;
   end loop;
   -- The first try may have been cancelled while it waited for a replica. A lock makes this one wait.
   if next_new <= cardinality(ids) then
-    perform from spillway.demands t where t.id = d for key share;
+    perform from spillway.demands t where t.id = demands[1] for key share;
   end if;
 end $$;
 
 -- Inserts the adds of a sidecar. An open transaction may hold the key of one. That fails the whole call,
 -- unless it `is_careful`, which needs a subtransaction for each add. The state of that add is `busy`.
-create function spillway.add_all(d int, adds jsonb, requests bytea, is_careful boolean)
+create function spillway.add_all(demands int[], adds jsonb, requests bytea, is_careful boolean)
 returns table (id bigint, secret bytea, state text) language plpgsql as $$
 declare
   one jsonb;
@@ -247,13 +249,13 @@ begin
   perform spillway.commit_durably();
   if not is_careful then
     set local lock_timeout = '50ms';
-    return query select * from spillway.insert_adds(d, adds, requests, null);
+    return query select * from spillway.insert_adds(demands, adds, requests, null);
     return;
   end if;
   set local lock_timeout = '5ms';
   for one in select jsonb_array_elements(adds) loop
     begin
-      return query select * from spillway.insert_adds(d, jsonb_build_array(one), requests, null);
+      return query select * from spillway.insert_adds(demands, jsonb_build_array(one), requests, null);
     exception when lock_not_available or deadlock_detected then
       return query select null::bigint, null::bytea, 'busy';
     end;

@@ -59,7 +59,7 @@ begin
     if shared_key is not null then return jsonb_build_object('ancestorKey', shared_key); end if;
     begin
       set local lock_timeout = '1s';
-      perform from spillway.insert_adds(d, adds, requests, wanted);
+      perform from spillway.insert_adds(array[d], adds, requests, wanted);
       set local lock_timeout = '5s';
       if number = 0 then
         insert into spillway.batches values (d, wanted, parent_row) on conflict do nothing;

@@ -172,26 +172,26 @@ begin
   end loop;
 end $$;
 
--- The arrays have one element for each changed row, whose record is a part of `records`. `rare` has
--- the lists `added` and `deleted` of rows, `merges` and `states`.
-create function spillway.write(d int, held bigint, ids bigint[], states spillway.state[],
+-- Commits the changes of several Demands. `terms`, `rares` and the result have one element for each.
+-- One of `rares` is null, or has the lists `added` and `deleted` of rows, `merges` and `states`. The
+-- other arrays have one element for each changed row, whose record is a part of `records`.
+create function spillway.write(demands int[], terms bigint[], ids bigint[], states spillway.state[],
   sequences bigint[], starts int[], lengths int[], records bytea, due_ms float8[],
   deadline_ms float8[], moves text[], codes text[], patterns text[], failed_ms float8[],
-  retries boolean[], rare jsonb)
+  retries boolean[], rares jsonb[])
 returns jsonb language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
-  changed int;
-  keys text[];
-  batches text[];
-  olds spillway.state[];
-  news spillway.state[];
-  result jsonb := '{}';
+  changed int := 0;
+  own record;
+  results jsonb[] := array_fill('{}'::jsonb, array[cardinality(demands)]);
 begin
-  perform spillway.fence(d, held, cardinality(ids) > 0 or rare is not null);
-  if rare is not null then result := spillway.write_rare(d, rare); end if;
-  if cardinality(ids) = 0 then return result; end if;
-  with updated as (
+  for at in 1 .. cardinality(demands) loop
+    perform spillway.fence(demands[at], terms[at], cardinality(ids) > 0 or rares[at] is not null);
+    if rares[at] is not null then results[at] := spillway.write_rare(demands[at], rares[at]); end if;
+  end loop;
+  if cardinality(ids) = 0 then return to_jsonb(results); end if;
+  for own in with updated as (
     update spillway.items i set
       state = c.state, sequence = c.sequence, code = c.code, pattern = c.pattern,
       recorded_at = t, is_retry = c.is_retry,
@@ -218,24 +218,32 @@ begin
         failed_ms, is_retry)
     where i.id = any (array[c.id]) and i.state::text <> 'dropped'
     returning i.ordering_key, i.state >= 'done' or c.move = 'redriven' as has_left,
-      i.batch, i.state, c.move,
+      i.demand, i.batch, i.state, c.move,
       -- A subquery sees the row as it was before this statement.
       case when i.batch is not null and (i.state >= 'done' or c.move = 'redriven')
         then (select o.state from spillway.items o where o.id = i.id) end as old_state
   )
-  select count(*) filter (where move is distinct from 'superseded'),
-    array_agg(ordering_key) filter (where ordering_key is not null and has_left),
-    array_agg(batch) filter (where old_state is not null),
-    array_agg(old_state) filter (where old_state is not null),
-    array_agg(state) filter (where old_state is not null)
-    into changed, keys, batches, olds, news from updated;
+  select demand, array_position(demands, demand) as at,
+    count(*) filter (where move is distinct from 'superseded') as changed,
+    array_agg(ordering_key) filter (where ordering_key is not null and has_left) as keys,
+    array_agg(batch) filter (where old_state is not null) as batches,
+    array_agg(old_state) filter (where old_state is not null) as olds,
+    array_agg(state) filter (where old_state is not null) as news
+    from updated group by demand
+  loop
+    changed := changed + own.changed;
+    if own.batches is not null then
+      perform spillway.count_ends(own.demand, own.batches, own.olds, own.news);
+    end if;
+    continue when own.keys is null;
+    results[own.at] :=
+      results[own.at] || jsonb_build_object('freed', spillway.free_keys(own.demand, own.keys));
+  end loop;
   -- The sweep may delete a dead row while the window has it for the sake of its unique key.
   if changed < cardinality(ids) - cardinality(array_positions(moves, 'superseded')) then
     raise 'a row of the queue was deleted while its item was in use' using errcode = 'SW001';
   end if;
-  if batches is not null then perform spillway.count_ends(d, batches, olds, news); end if;
-  if keys is null then return result; end if;
-  return result || jsonb_build_object('freed', spillway.free_keys(d, keys));
+  return to_jsonb(results);
 end $$;
 
 -- Makes the first row of each ordering key ready. The term is locked, so it returns only some of

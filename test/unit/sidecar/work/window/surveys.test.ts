@@ -5,7 +5,7 @@ import { Surveys } from "../../../../../sidecar/work/window/surveys.ts";
 function survey(surveys: Surveys, nowMs: number, hasFoundRows = false): number {
   surveys.started(nowMs);
   surveys.ended({ lanes: hasFoundRows ? [{}] : [] }, nowMs + 2);
-  surveys.polled();
+  surveys.polled(nowMs + 2);
   return surveys.dueAtMs(false);
 }
 
@@ -22,7 +22,7 @@ test("one survey runs at a time, and a rest of four times its length beyond 10 m
   surveys.started(900);
   expect(surveys.dueAtMs(true)).toBe(Infinity);
   surveys.ended({ lanes: [{}], tookMs: 200 }, 1_200);
-  surveys.polled();
+  surveys.polled(1_200);
   expect([surveys.dueAtMs(false), surveys.dueAtMs(true)]).toEqual([1_960, 1_960]);
 });
 
@@ -39,7 +39,9 @@ test("an add during a survey, or room for a page, brings one more before the pol
   surveys.ask();
   surveys.ended({ lanes: [] }, 2);
   expect(surveys.dueAtMs(false)).toBe(2);
-  expect([survey(surveys, 10), surveys.dueAtMs(true)]).toEqual([100, 12]);
+  expect([survey(surveys, 10), surveys.dueAtMs(true)]).toEqual([Infinity, 12]);
+  surveys.polled(200);
+  expect(surveys.dueAtMs(false)).toBe(100);
 });
 
 test("a periodic survey waits for its poll, unless the last one has failed", () => {
