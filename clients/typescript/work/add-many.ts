@@ -1,4 +1,5 @@
 /** Adds the requests of an iterable, and reads it only as fast as the queue accepts them. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { errorMessage } from "../../../runtime/error-message.ts";
 import { apiLimits } from "../../../sidecar/http/limits.ts";
 import { brandError } from "../error-brand.ts";
@@ -77,6 +78,9 @@ export class AddManyError<Req = unknown, Res = unknown> extends ItemError {
   }
 }
 
+/** This many adds leave together, so that the queue stores them while the next are encoded. */
+const addsPerTurn = 250;
+
 const notSent = { code: "NOT_SENT", message: "It was not sent, because an earlier add failed." };
 
 /** @throws {AddManyError} when every add that was begun has its response. */
@@ -112,6 +116,7 @@ export async function addMany<Req, Res>(
       } catch (cause) {
         failed.push({ index, request, error: iterationFailed(cause) });
       }
+      if (items.length % addsPerTurn === 0) await nextTurn();
       const { windowCommands, windowBytes } = apiLimits;
       while (pending.count >= windowCommands || pending.bytes >= windowBytes) await response();
       if (failed.length > 0) break;

@@ -1,7 +1,7 @@
 /**
  * Queues in PostgreSQL, with JSON jobs of 128 bytes and a worker with 64 slots. Each system has a
  * server of its own. The part `postgres` adds a backlog in pages of 1,000 jobs, and drains it. The
- * part `demands` adds 300 single jobs a second, to one queue or to 100 in turn. Then all rest.
+ * part `demands` adds single jobs at a rate, to one queue or to 100 in turn. Then all rest.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { ratio } from "../report.ts";
@@ -12,6 +12,9 @@ import { inRounds, type Plan } from "./rounds.ts";
 
 const slots = 64;
 const rivals = ["graphile-worker", "graphile-worker, batches", "pg-boss, batches"] as const;
+
+/** Jobs per second. The first rate saturates two slow cores that run all processes. */
+const rates = [300, 100];
 
 /** A Demand looks for new rows less often after a minute without work. */
 const rests = [
@@ -51,14 +54,20 @@ export const demands: Part<Plan> = async (plan, figures, progress) => {
   }
   const titleOf = (title: string, queues: number): string =>
     `${title} with ${queues === 1 ? "one Demand" : `${queues} Demands`}`;
-  const toStart = "PostgreSQL, +1 ms: add to start";
+  const toStart = (perSecond: number) => `PostgreSQL, +1 ms, ${perSecond} a second: add to start`;
   {
     await using _ = await addRoundTrip(1, figures);
-    const rate = { perSecond: 300, durationMs: plan.share * 2_000 };
-    const longWarmUp = { ...plan, warmRounds: 2 * plan.warmRounds };
-    await inRounds(longWarmUp, figures, cases, ({ system, queues }, own) =>
-      system.measureWaits(own, titleOf(toStart, queues), { ...rate, queues }),
-    );
+    const durationMs = plan.share * 2_000;
+    for (const [index, perSecond] of rates.entries()) {
+      const warmRounds = index === 0 ? 3 * plan.warmRounds : 0;
+      await inRounds({ ...plan, warmRounds }, figures, cases, ({ system, queues }, own) =>
+        system.measureWaits(own, titleOf(toStart(perSecond), queues), {
+          perSecond,
+          durationMs,
+          queues,
+        }),
+      );
+    }
   }
   progress("a rest");
   for (const { title, afterMs, forMs } of rests) {
@@ -75,5 +84,8 @@ export const demands: Part<Plan> = async (plan, figures, progress) => {
     const of = (queues: number) => figures.median(titleOf(title, queues) + end, "spillway");
     return ratio(`${titleOf(title, 100)} ÷ with one`, of(100) / of(1), "<= 3");
   };
-  return [growth(toStart, ", p50"), ...rests.map(({ title }) => growth(`PostgreSQL: ${title}`))];
+  return [
+    ...rates.map((it) => growth(toStart(it), ", p50")),
+    ...rests.map(({ title }) => growth(`PostgreSQL: ${title}`)),
+  ];
 };

@@ -184,6 +184,8 @@ declare
     lateral (select default_deadline from spillway.demands t where t.id = d limit 1) t);
   ids bigint[] := array(
     select nextval('spillway.ids') from generate_series(1, jsonb_array_length(adds)));
+  -- Random bytes for each row would take a fifth of the time.
+  seed bytea := uuid_send(gen_random_uuid());
   new_ids bigint[];
   secrets bytea[];
   states text[];
@@ -194,7 +196,7 @@ begin
     insert into spillway.items as i (id, demand, secret, position, state, state_at, recorded_at,
       added_at, run_at, ready_at, deadline_at, contract_tag, priority, fairness_key, ordering_key,
       idempotency_key, unique_key, keeps_existing, digest, receipt, kind, options, batch, request)
-    select ids[n], demands[at + 1], spillway.new_secret(),
+    select ids[n], demands[at + 1], substr(sha256(seed || int8send(n)), 1, 8),
       case when num_nonnulls(o ->> 'orderingKey', unique_key) > 0 then ids[n] end,
       case when unique_key is not null then 'unmerged'::spillway.state
         when ready_at > t then 'delayed' else 'ready' end,
