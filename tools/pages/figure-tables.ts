@@ -12,7 +12,6 @@ import { savedReport } from "./performance-page.ts";
 const sdk = "spillway, SDK";
 const http = "spillway, HTTP";
 const replicated = "spillway, SDK, Replicated, at a forwarder";
-const safeBull = "bullmq with a replica";
 const express = "Express, users change replica";
 
 /** @throws {Error} when the saved report has no such row. */
@@ -110,49 +109,42 @@ function workBesideRivals(): string {
   );
 }
 
-function besideBullMq(): string {
-  const rows = Object.entries({
-    "jobs with their results, 64 in flight": "64 in flight",
-    "the same, in the first second after a minute of rest": "64 in flight, after a rest",
-    "one job with its result": "1 in flight, p50",
-    "one add": "one add, p50",
-    "adds in bulk": "bulk add",
-    "a backlog of empty jobs, 64 slots": "drain, 64 slots",
-    "the same, 1 slot": "drain, 1 slot",
-    "a backlog of jobs of 10 ms, 64 slots": "drain, 64 slots, jobs of 10 ms",
-    "the same, with 1 slot": "drain, 1 slot, jobs of 10 ms",
-    "CPU time at 50 jobs a second": "50 a second, CPU",
-  }).map(([title, name]) => [
-    title,
-    ...[replicated, safeBull, "bullmq"].map((it) => cell(`replicated, ${name}`, it, "queue")),
-  ]);
-  return table(["jobs", "Spillway", "BullMQ, with a replica", "BullMQ, without one"], rows);
-}
-
-function besideOneRedis(): string {
-  const calls = (name: string): string[] => [cell(name, sdk), cell(name, "redis-server")];
+/** @param cases by their titles, in the benchmark `workloads`. */
+function workloads(head: string[], rival: string, cases: Record<string, string>): string {
+  const cellsOf = (name: string) => ["spillway", rival].map((it) => cell(name, it, "workloads"));
   return table(
-    ["sessions", "Spillway", "Redis"],
-    [
-      ["reads of cached sessions, 64 in flight", ...calls("reads, 64 in flight")],
-      ["writes of sessions, 64 in flight", ...calls("writes, 64 in flight")],
-      [
-        "Express, 1 request in 20 writes",
-        cell(express, "spillway"),
-        cell(express, "connect-redis"),
-      ],
-      [
-        "idle memory, for four pods with shared sessions",
-        cell("anonymous, idle in the example", "smallest set-up", "pods"),
-        cell("idle server, anonymous", "redis-server", "idle"),
-      ],
-    ],
+    head,
+    Object.entries(cases).map(([title, name]) => [title, ...cellsOf(name)]),
   );
 }
 
+function jobWorkloads(): string {
+  return workloads(["jobs", "Spillway", "BullMQ"], "bullmq", {
+    "adding jobs of 128 bytes in bulk": "bulk add of 128 bytes",
+    "draining them with 16 slots": "drain of 128 bytes",
+    "draining jobs of 5 KB": "drain of 5 KB",
+    "adding jobs of 50 KB in bulk": "bulk add of 50 KB",
+    "draining them": "drain of 50 KB",
+    "+1 ms: jobs that take 10 ms, one slot": "+1 ms: jobs of 10 ms, one slot",
+    "+1 ms: from add to start at 300 a second, median": "+1 ms: add to start, p50",
+    "its CPU time, in all processes": "+1 ms: add to start, CPU",
+  });
+}
+
+function expressWorkloads(): string {
+  const head = ["+0.5 ms: Express at 500 requests a second", "Spillway", "connect-redis"];
+  return workloads(head, "connect-redis", {
+    "1 request in 20 writes, median": "+0.5 ms: Express, 1 request in 20 writes, p50",
+    "its 99th percentile": "+0.5 ms: Express, 1 request in 20 writes, p99",
+    "its CPU time, in all processes": "+0.5 ms: Express, 1 request in 20 writes, CPU",
+    "every request misses the pod's table, median": "+0.5 ms: Express, every request misses, p50",
+    "every request writes, median": "+0.5 ms: Express, every request writes, p50",
+  });
+}
+
 const tables: Readonly<Record<string, () => string>> = {
-  "beside BullMQ": besideBullMq,
-  "beside Redis": besideOneRedis,
+  "workloads of jobs": jobWorkloads,
+  "workloads of Express": expressWorkloads,
   "sessions beside Redis": besideRedis,
   "CPU of shared sessions": cpuOfSessions,
   "idle processes": idleProcesses,

@@ -10,6 +10,8 @@ import { table } from "./page-table.ts";
 
 /** What each benchmark asks, in the order of the page. */
 const questions: Readonly<Record<string, string>> = {
+  workloads:
+    "Jobs and sessions over a network, with 100 Demands, and with large jobs. **+1 ms** is a round trip that is added to all TCP, and the rows **an echo** show what it really took. All processes share the machine, with their default settings. Spillway has the SDK, real sidecars, TLS and replicas. Redis has neither TLS nor a replica.",
   idle: "What an installation costs while nobody uses it, beside Redis and an earlier commit.",
   operator: "What the operator costs, with no resource and with many, and how soon it responds.",
   control: "What sidecars on one operator cost, and how soon a change has reached all of them.",
@@ -30,7 +32,7 @@ const questions: Readonly<Record<string, string>> = {
   batches:
     "A batch with its parent beside a flow of BullMQ, a bulk cancel, and their cost to other items.",
   postgres:
-    "How fast a queue in PostgreSQL drains, beside three others on the same server, and what ten million rows change.",
+    "What ten million rows change for a queue in PostgreSQL. [Workloads](#workloads) compares it with others.",
   console: "What an open console costs a busy sidecar.",
 };
 

@@ -26,6 +26,14 @@ export const mutations: readonly Mutation[] = [
     to: "state = ended.state",
   },
   {
+    name: "poll-misses-urgent-due-rows",
+    checker: pgliteTest,
+    tests: "a poll names",
+    file: `${sql}/window.sql`,
+    from: "generate_series(0, 9)",
+    to: "generate_series(0, 8)",
+  },
+  {
     name: "urgent-rows-wake-last",
     checker: pgliteTest,
     tests: "wakes an urgent",

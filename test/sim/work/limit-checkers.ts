@@ -100,7 +100,7 @@ interface OfferedLink {
 
 /**
  * An application never has more items than slots. What may still be delivered fits into the free
- * slots, unless the application has finished an item within 10 ms, so that it may lease ahead.
+ * slots, unless the application has finished an item within 40 ms, so that it may lease ahead.
  */
 export class SlotBound implements Watcher {
   readonly name = "slots";
@@ -144,7 +144,7 @@ export class SlotBound implements Watcher {
   #timeRuns(id: string, { inputs, effects }: CapabilityTurn, nowMs: number): void {
     for (const input of inputs) {
       if (input.type !== "leaseAction" || input.action.kind !== "complete") continue;
-      if (nowMs - (this.#startsMs.get(input.lease) ?? NaN) <= 10) this.#quick.add(id);
+      if (nowMs - (this.#startsMs.get(input.lease) ?? NaN) <= 40) this.#quick.add(id);
     }
     for (const effect of effects) {
       if (effect.type !== "reply" || effect.reply.kind !== "pulled") continue;
