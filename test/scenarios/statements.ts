@@ -205,6 +205,7 @@ rule("adds keep their order among repeats, keys and conflicts in one call", asyn
     const stored = await table.column("items", "jsonb_build_object('id', id, 'secret', secret)");
     expect([old, rows[0], rows[2], rows[4], rows[6]]).toMatchObject(stored.slice(-5));
   }
+  expect(new Set(await table.column("items", "secret::text")).size).toBe(10);
   const isInOrder = "rank() over (order by ready_at, id) = rank() over (order by id)";
   await table.update("items", "ready_at = recorded_at", "unique_key is not null");
   expect(await table.column("items", isInOrder)).not.toContain(false);

@@ -422,11 +422,12 @@ export class TierProcesses {
         name,
         nodeId: this.#pods.get(name)?.nodeId ?? "",
       }));
+    const entryCount = this.#entryCounts.get(pod);
     const spec = sessionTierSpec.parse({
       ...tierManifest().spec,
       relief: {},
-      table: { entryCount: this.#entryCounts.get(pod) },
       ...this.#plan.spec,
+      table: { ...this.#plan.spec?.["table"], ...(entryCount !== undefined && { entryCount }) },
       ...this.#plan.specOf?.(pod),
     });
     const kind = "SessionTier";

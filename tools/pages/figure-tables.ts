@@ -126,6 +126,7 @@ function jobWorkloads(): string {
     "adding jobs of 50 KB in bulk": "bulk add of 50 KB",
     "draining them": "drain of 50 KB",
     "+1 ms: jobs that take 10 ms, one slot": "+1 ms: jobs of 10 ms, one slot",
+    "the same with jobs of 1 to 80 ms": "+1 ms: jobs of 1 to 80 ms, one slot",
     "+1 ms: from add to start at 300 a second, median": "+1 ms: add to start, p50",
     "its CPU time, in all processes": "+1 ms: add to start, CPU",
   });

@@ -314,8 +314,8 @@ const readSignal = Symbol("signal");
 const readCursor = Symbol("cursor");
 
 /**
- * All contexts share these getters. V8 puts those of an object literal into the old generation, where
- * they would keep each attempt and its payload alive until a major collection.
+ * All contexts share these getters. V8 puts those of an object literal into the old generation,
+ * where they would keep each attempt and its payload alive until a major collection.
  */
 const getters = { signal: getterOf(readSignal), cursor: getterOf(readCursor) };
 

@@ -278,13 +278,13 @@ export class TableStore implements Store, Rows {
     const { queue } = this.pod;
     if (queue === this.#served?.queue) return;
     this.upkeep?.close();
-    const { clock, timers } = this.#components;
+    const { clock, timers, random } = this.#components;
     const options = () => this.#parts.prepared().options;
     const blockedKeys = () => queue?.paging.blockedKeys() ?? [];
     const kinds = () => queue?.report(clock.nowMs()).kinds?.map(({ name }) => name) ?? [];
     const grantCount = () => (queue?.paging.allowsGrant === true ? queue.grantCount : undefined);
     const merge = (ids: readonly number[]) => this.visitFirst(ids, () => ({ ok: true, value: {} }));
-    const components = { clock, timers, options, blockedKeys, kinds, grantCount, merge };
+    const components = { clock, timers, random, options, blockedKeys, kinds, grantCount, merge };
     const upkeep = queue && new Upkeep(this.#table, components);
     this.#served = queue && upkeep && { queue, upkeep };
   }

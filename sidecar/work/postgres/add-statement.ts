@@ -25,12 +25,13 @@ export interface DemandAdds {
 
 export const addsForm: Form<DemandAdds, Inserted[], Inserted> = {
   idOf: ({ id }) => id,
-  queryOf: (calls) => ({
-    text: "select * from spillway.add_all($1, $2, $3, $4)",
+  queryOf: (calls, lockMs) => ({
+    text: "select * from spillway.add_all($1, $2, $3, $4, $5)",
     values: [
       calls.map(({ id }) => id),
       ...addArguments(calls.map(({ adds }) => adds)),
       calls.some(({ isCareful }) => isCareful),
+      lockMs,
     ],
   }),
   resultOf(rows, index, calls) {

@@ -126,9 +126,13 @@ function sharedCallsOf(
       values: [JSON.stringify(calls)],
     }));
   const surveys = inJson<ResultOf<"survey">>("call spillway.survey_all($1, null)");
-  const writes = listOf<EncodedWrite, Written>((calls) => {
-    const values = writeArguments(calls);
+  const writes = listOf<EncodedWrite, Written>((calls, lockMs) => {
+    const values = [...writeArguments(calls), lockMs];
     return { text: `select ${callOf("write", values)} as results`, values };
+  });
+  const block = listOf<{ id: number; values: unknown[] }, unknown>(([call], lockMs) => {
+    const values = [call?.id, ...(call?.values ?? []), lockMs];
+    return { text: `select ${callOf("block", values)} as results`, values };
   });
   const count = <Counts>(name: string) => {
     const columns = `value as counts, spillway.statement_ms() as "tookMs"`;
@@ -139,7 +143,7 @@ function sharedCallsOf(
     claim: new SharedCalls(rows, inJson<Claimed | null>(claim), Infinity),
     // Each load may return a thousand rows of each priority.
     load: new SharedCalls(rows, unionOf<Columns>("load", columnNames), 16),
-    block: new SharedCalls(rows, unionOf("block"), 1),
+    block: new SharedCalls(rows, block, 1),
     write: new SharedCalls(rows, writes),
     survey: new SharedCalls(polls, surveys, Infinity),
     countWaiting: count<WaitingCounts>("count_waiting"),

@@ -39,7 +39,9 @@ const lockWaitMs = 10_000;
 /** The loads of one statement read at most this much. */
 const sharedLoadBytes = 16 * 1_048_576;
 
-/** This limits the writes of one statement. A key may add a lane to a response that must be small. */
+/**
+ * This limits the writes of one statement. A key may add a lane to a response that must be small.
+ */
 const sharedWrite = { rows: 500, orderingKeys: 64, bytes: 1_048_576 } as const;
 
 interface Started {
@@ -143,7 +145,10 @@ export class DemandTable {
       const rows = await this.#load(id, load);
       const behind = rows.filter(({ state }) => state === "blocked").map((row) => row.id);
       if (behind.length > 0) {
-        await this.database.shared.block.call([id, term, behind, followers], { lockWaitMs });
+        await this.database.shared.block.call(
+          { id, values: [term, behind, followers] },
+          { lockWaitMs },
+        );
       }
       return this.#withKeyRows(id, rows, { adds: maxReadAdds, bytes: maxBytes });
     },

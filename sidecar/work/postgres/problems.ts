@@ -2,8 +2,8 @@
 import { CodedError } from "../../../runtime/pure/coded-error.ts";
 
 /**
- * `FENCED` is no fault: another pod has the term. `BUSY`: a lock was not granted in time. `REFUSED`:
- * the statement has met rows or values that it cannot use.
+ * `FENCED` is no fault: another pod has the term. `BUSY`: a lock was not granted in time.
+ * `REFUSED`: the statement has met rows or values that it cannot use.
  */
 export class DatabaseError extends CodedError<
   "AWAY" | "SET_UP" | "FULL" | "FENCED" | "BUSY" | "REFUSED"

@@ -1,24 +1,27 @@
 /**
- * The Demands of a pod share statements, because a connection runs only one in each round trip. Calls
- * of one function join until the connection is free for them, as in a group commit. So a call waits
- * for no timer, and a hundred Demands need about as many round trips as one.
- * Adds and writes even share their `insert` and `update`, because preparing one for all indexes takes
- * the server longer than changing a row.
+ * The Demands of a pod share statements, because a connection runs only one in each round trip.
+ * Calls of one function join until the connection is free for them, as in a group commit. So a call
+ * waits for no timer, and a hundred Demands need about as many round trips as one. Adds and writes
+ * even share their `insert` and `update`, because preparing one for all indexes takes the server
+ * longer than changing a row.
  *
  * **Size.** Each call says which share of a statement it fills, and the others wait for the next.
  *
- * **Errors.** A shared statement is one transaction. If the server has refused it, and so has rolled
- * it back, each call is repeated alone. Only the Demand that has caused the error then gets it. Any
- * other failure leaves the outcome unknown, so all calls fail.
+ * **Errors.** A shared statement is one transaction. If the server has refused it, and so has
+ * rolled it back, each call is repeated alone. Only the Demand that has caused the error then gets
+ * it. Any other failure leaves the outcome unknown, so all calls fail.
  *
- * **Locks.** Calls run in the order of their Demands' ids. Those that lock rows give up quickly, and
- * are repeated after a pause, in which the connection serves the others.
+ * **Locks.** Calls run in the order of their Demands' ids. Those that lock rows give up quickly,
+ * and are repeated alone after a pause, in which the connection serves the others. They cannot wait
+ * on another connection, because a write locks its term, which its own renewal would then take for
+ * lost.
  */
 import type { QueryResultRow } from "pg";
 import type { Connection, Query } from "./connection.ts";
 import { DatabaseError } from "./problems.ts";
 
-const lockedPauseMs = 200;
+/** A call's wait for a lock grows, or a row that others lock in turn would starve it. */
+const lockTimeoutMs = { first: 50, factor: 4, last: 800 } as const;
 
 export interface CallOptions {
   /** The part of a statement that it fills. With 1 or more, it has one of its own. */
@@ -30,13 +33,14 @@ export interface CallOptions {
 /** How the calls of one function become a statement. */
 export interface Form<Input, Result, Row> {
   idOf(input: Input): number;
-  queryOf(inputs: readonly Input[]): Query;
+  queryOf(inputs: readonly Input[], lockMs: number): Query;
   resultOf(rows: readonly Row[], index: number, inputs: readonly Input[]): Result;
 }
 
 interface Waiting<Input, Result> extends PromiseWithResolvers<Result> {
   readonly input: Input;
   readonly share: number;
+  readonly lockMs: number;
 }
 
 export class SharedCalls<Input, Result> {
@@ -45,6 +49,7 @@ export class SharedCalls<Input, Result> {
   readonly #maxCalls: number;
   readonly #waiting: Waiting<Input, Result>[] = [];
   #isRunning = false;
+  #wasRepeat = false;
 
   constructor(connection: Connection, form: Form<Input, Result, QueryResultRow>, maxCalls = 32) {
     this.#connection = connection;
@@ -56,9 +61,17 @@ export class SharedCalls<Input, Result> {
   async call(input: Input, { share = 0, lockWaitMs = 0 }: CallOptions = {}): Promise<Result> {
     const { clock, timers } = this.#connection.time;
     const untilMs = clock.nowMs() + lockWaitMs;
-    for (let isRepeat = false; ; isRepeat = true) {
+    const { first, factor, last } = lockTimeoutMs;
+    for (let lockMs: number = first; ; lockMs = Math.min(last, factor * lockMs)) {
       const { promise, resolve, reject } = Promise.withResolvers<Result>();
-      this.#waiting.push({ promise, resolve, reject, input, share: isRepeat ? 1 : share });
+      this.#waiting.push({
+        promise,
+        resolve,
+        reject,
+        input,
+        lockMs,
+        share: lockMs > first ? 1 : share,
+      });
       if (!this.#isRunning) void this.#runAll();
       try {
         return await promise;
@@ -66,7 +79,7 @@ export class SharedCalls<Input, Result> {
         const isLocked = error instanceof DatabaseError && error.code === "BUSY";
         if (!isLocked || clock.nowMs() >= untilMs) throw error;
       }
-      await new Promise<void>((wake) => void timers.after(lockedPauseMs, wake));
+      await new Promise<void>((wake) => void timers.after(2 * lockMs, wake));
     }
   }
 
@@ -84,7 +97,7 @@ export class SharedCalls<Input, Result> {
       const rows = await this.#connection.queryLate(() => {
         calls = this.#take();
         inputs = calls.map(({ input }) => input);
-        return this.#form.queryOf(inputs);
+        return this.#form.queryOf(inputs, calls[0]?.lockMs ?? lockTimeoutMs.first);
       });
       for (const [at, { resolve }] of calls.entries())
         resolve(this.#form.resultOf(rows, at, inputs));
@@ -95,6 +108,9 @@ export class SharedCalls<Input, Result> {
 
   #take(): Waiting<Input, Result>[] {
     const form = this.#form;
+    const isRepeat = ({ lockMs }: Waiting<Input, Result>): boolean => lockMs > lockTimeoutMs.first;
+    // Repeats may wait long, so the other calls have a turn after each.
+    if (this.#wasRepeat) this.#waiting.sort((one, other) => +isRepeat(one) - +isRepeat(other));
     let [count, filled] = [0, 0];
     for (const { share } of this.#waiting) {
       if (count > 0 && (count === this.#maxCalls || filled + share >= 1)) break;
@@ -102,6 +118,7 @@ export class SharedCalls<Input, Result> {
       filled += share;
     }
     const calls = this.#waiting.splice(0, count);
+    this.#wasRepeat = calls.some(isRepeat);
     return calls.sort((one, other) => form.idOf(one.input) - form.idOf(other.input));
   }
 
@@ -123,7 +140,9 @@ export function callOf(name: string, values: readonly unknown[], earlierValues =
   return `spillway.${name}(${parameters.join(", ")})`;
 }
 
-/** Calls a function once for each input, which gets its rows. A single value is the column `value`. */
+/**
+ * Calls a function once for each input, which gets its rows. A single value is the column `value`.
+ */
 export function unionOf<Row extends QueryResultRow>(
   name: string,
   columns = "value",
@@ -142,7 +161,7 @@ export function unionOf<Row extends QueryResultRow>(
 
 /** @param queryOf makes a statement whose column `results` has one element for each input. */
 export function listOf<Input extends { readonly id: number }, Result>(
-  queryOf: (inputs: readonly Input[]) => Query,
-): Form<Input, Result | undefined, { results: Result[] }> {
-  return { idOf: ({ id }) => id, queryOf, resultOf: ([row], index) => row?.results[index] };
+  queryOf: (inputs: readonly Input[], lockMs: number) => Query,
+): Form<Input, Result | undefined, { results: Result[] | null }> {
+  return { idOf: ({ id }) => id, queryOf, resultOf: ([row], index) => row?.results?.[index] };
 }

@@ -3,7 +3,7 @@
  * and bulk changes. A counter row would be simpler, but every add would queue on it.
  */
 import type { Timers } from "../../../runtime/index.ts";
-import type { Clock } from "../../../runtime/pure/ports.ts";
+import type { Clock, Random } from "../../../runtime/pure/ports.ts";
 import { type ItemState, itemStates } from "../core/item.ts";
 import { batchRetentionMs, stalledLimits } from "../items/batches.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
@@ -20,7 +20,7 @@ import { type Arguments, callOf, type SharedCalls } from "./shared-calls.ts";
 /** Each task runs for at most its share of the time, and at most once a second. */
 const shares = { count: 0.01, sweep: 0.2 } as const;
 const pauseMs = { busy: 1_000, idle: 10_000 } as const;
-const sweptRows = 5_000;
+const sweptRows = { alone: 5_000, shared: 150 } as const;
 
 /** A count that has taken this long shares its next statement with no other Demand. */
 const slowCountMs = 100;
@@ -68,6 +68,7 @@ interface UnmergedRows {
 export interface UpkeepComponents {
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly random: Random;
   readonly options: () => DemandOptions;
   readonly blockedKeys: () => readonly string[];
   /** The kinds that the engine counts by name. */
@@ -99,19 +100,20 @@ export class Upkeep {
     this.#table = table;
     this.#components = components;
     const { shared } = table.database;
-    const countWaiting = async () => {
+    const countWaiting = async (share: number) => {
       const blockedKeys = components.blockedKeys();
       const sentKeys = blockedKeys.slice(0, maxBlockedKeys);
-      this.waiting = await this.#count(shared.countWaiting, this.waiting, sentKeys);
+      this.waiting = await this.#count(shared.countWaiting, share, sentKeys);
       if (sentKeys.length < blockedKeys.length) this.#standstill = undefined;
       else this.#reviewStandstill();
       return this.waiting;
     };
-    const countEnded = async () => (this.ended = await this.#count(shared.countEnded, this.ended));
-    const countLabels = async () => {
+    const countEnded = async (share: number) =>
+      (this.ended = await this.#count(shared.countEnded, share));
+    const countLabels = async (share: number) => {
       const { idleMs, reported } = stalledLimits;
       const values = [components.kinds(), kindLimits.counted, idleMs, reported];
-      return (this.labels = await this.#count(shared.countLabels, this.labels, ...values));
+      return (this.labels = await this.#count(shared.countLabels, share, ...values));
     };
     for (const count of [countWaiting, countEnded, countLabels]) void this.#keepCounting(count);
     void this.#keepSweeping();
@@ -237,29 +239,27 @@ export class Upkeep {
 
   async #count<Counts>(
     calls: SharedCalls<Arguments, Omit<Counted<Counts>, "atMs">[]>,
-    last: Counted<Counts> | undefined,
+    share: number,
     ...values: unknown[]
   ): Promise<Counted<Counts> | undefined> {
     const atMs = this.#components.clock.nowMs();
     const { id } = await this.#table.registration();
-    const isQuick = last !== undefined && last.tookMs < slowCountMs;
-    const [row] = await calls.call([id, ...values], { share: isQuick ? 0 : 1 });
+    const [row] = await calls.call([id, ...values], { share });
     return row && { counts: row.counts, tookMs: row.tookMs, atMs };
   }
 
-  /**
-   * A table that shows no sign of a change is counted less often. The statements of the window report
-   * a database that is away, so a failure only waits.
-   */
-  async #keepCounting(count: () => Promise<Counted<unknown> | undefined>): Promise<void> {
+  /** A table that shows no sign of a change is counted less often. */
+  async #keepCounting(count: (share: number) => Promise<Counted<unknown> | undefined>) {
     const { clock } = this.#components;
-    for (let lastTookMs = 0; !this.#isClosed; ) {
-      const changes = this.#changes;
-      const counted = await count().catch(() => undefined);
+    for (let last: Counted<unknown> | undefined; !this.#isClosed; ) {
+      const [changes, earlierMs] = [this.#changes, last?.tookMs];
+      last = await count((earlierMs ?? Infinity) < slowCountMs ? 0 : 1).catch(() => undefined);
+      if (last === undefined) {
+        await this.#sleepAfterFailure();
+        continue;
+      }
       // One slow moment of the server must not leave the counts stale for minutes.
-      const restMs = counted ? Math.min(counted.tookMs, lastTookMs) / shares.count : pauseMs.idle;
-      const restUntilMs = clock.nowMs() + restMs;
-      lastTookMs = counted?.tookMs ?? 0;
+      const restUntilMs = clock.nowMs() + Math.min(last.tookMs, earlierMs ?? 0) / shares.count;
       if (changes === this.#changes) await this.#sleep(pauseMs.idle, restUntilMs, true);
       if (changes !== this.#changes) await this.#sleep(pauseMs.busy, restUntilMs);
     }
@@ -270,15 +270,14 @@ export class Upkeep {
     for (let swept: number | undefined; !this.#isClosed; ) {
       const [startMs, { retention, deadLetter }] = [clock.nowMs(), options()];
       const agesMs = [retention.maxAgeMs, deadLetter.maxAgeMs, retention.keys.maxAgeMs];
-      const maxRows = this.#sweepSize.of(sweptRows);
-      // It will probably delete as many rows as the last one.
-      const share = (swept ?? maxRows) / maxRows;
-      swept = await this.#sweep(agesMs, maxRows, share).catch(() => undefined);
+      const isShared = swept === 0;
+      const maxRows = this.#sweepSize.of(isShared ? sweptRows.shared : sweptRows.alone);
+      swept = await this.#sweep(agesMs, maxRows, isShared ? 0 : 1).catch(() => undefined);
       const tookMs = clock.nowMs() - startMs;
       this.#sweepSize.ended(tookMs, swept === undefined);
       if (swept) this.changed();
       const periodMs = Math.min(pauseMs.idle, Math.max(pauseMs.busy, Math.min(...agesMs) / 10));
-      if (swept === undefined) await this.#sleep(pauseMs.idle, 0);
+      if (swept === undefined) await this.#sleepAfterFailure();
       else await this.#sleep(swept >= maxRows ? 1 : periodMs, startMs + tookMs / shares.sweep);
     }
   }
@@ -288,6 +287,15 @@ export class Upkeep {
     const { saved, unsaved } = batchRetentionMs;
     const values = [id, ...agesMs, saved, unsaved, maxRows] as const;
     return (await this.#table.database.shared.sweep.call(values, { share }))[0]?.value ?? 0;
+  }
+
+  /**
+   * The statements of the window report a database that is away, so a failure only waits. A timeout
+   * also fails the statements behind it, so the Demands try again at different times.
+   */
+  #sleepAfterFailure(): Promise<void> {
+    const { clock, random } = this.#components;
+    return this.#sleep(1, clock.nowMs() + pauseMs.idle * (0.5 + random.next()));
   }
 
   /** Sleeps until a multiple of the period, at which the Demands of a pod meet, after a rest. */

@@ -3,8 +3,9 @@
 const poll = { busyMs: 100, idleMs: 1_000, idleAfterMs: 60_000 } as const;
 
 /**
- * After a survey or a poll comes a rest of `factor` times its length beyond `freeMs`. It has a limit,
- * because one that has met a pause of the database cannot be told from one that has kept it busy.
+ * After a survey or a poll comes a rest of `factor` times its length beyond `freeMs`. It has a
+ * limit, because one that has met a pause of the database cannot be told from one that has kept it
+ * busy.
  */
 const rest = { freeMs: 10, factor: 4, maxMs: 1_000 } as const;
 
@@ -50,7 +51,9 @@ export class Surveys {
     return this.#needsPoll ? this.#periodMs(nowMs) : undefined;
   }
 
-  /** A poll just after an add at a sidecar sees the rows that are on their way, so the next decides. */
+  /**
+   * A poll just after an add at a sidecar sees the rows that are on their way, so the next decides.
+   */
   polled(nowMs: number): void {
     if (nowMs - this.#askedAtMs >= poll.busyMs) this.#needsPoll = false;
   }

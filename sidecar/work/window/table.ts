@@ -166,7 +166,9 @@ interface Requests {
     readonly merges: readonly Merge[];
     readonly states: readonly StateChange[];
   };
-  /** Looks at each multiple of the period whether a survey would find anything. It may end early. */
+  /**
+   * Looks at each multiple of the period whether a survey would find anything. It may end early.
+   */
   poll: { readonly periodMs: number };
   /** Makes due rows ready, and finds the lanes that follow each cursor, round robin. */
   survey: {

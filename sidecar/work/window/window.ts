@@ -29,8 +29,8 @@
  * each is refilled at half (lanes.ts). No cursor decides what exists, because transactions commit
  * out of order: a survey reads each lane from its head, and loads start at the time that it has
  * found. Only surveys must cross dead rows, so they run beside the writes, with a rest after
- * each (surveys.ts). Between them, a cheap *poll* asks whether there is anything to find. NOTIFY would
- * serialize the application's commits.
+ * each (surveys.ts). Between them, a cheap *poll* asks whether there is anything to find. NOTIFY
+ * would serialize the application's commits.
  *
  * A *round* leads once through the keys of a priority. It takes in about a page of lanes that have
  * become ready after its start, and leaves the rest to the next, or rising keys would never end it.

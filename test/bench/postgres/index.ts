@@ -1,6 +1,6 @@
 /**
- * Question: does a backlog of ten million rows slow a queue in PostgreSQL down? ../workloads compares
- * it with its rivals.
+ * Question: does a backlog of ten million rows slow a queue in PostgreSQL down? ../workloads
+ * compares it with its rivals.
  * Method: one server with its default settings, so that commits are flushed. Items have 128 bytes,
  * and one worker process has 64 slots. Spillway has the SDK, two sidecars of the Demand and the
  * worker's. `idle` compares sidecars that have no such Demand with those of the last commit without

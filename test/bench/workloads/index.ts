@@ -1,10 +1,10 @@
 /**
  * Question: how does Spillway compare over a network, with many Demands and with real jobs?
- * Method: all systems have their default settings, and Spillway has the SDK and real sidecars. Rounds
- * visit the systems in turn after a warm-up, and medians are reported. "+1 ms" is a round trip that
- * is added to all TCP alike, in a network namespace of its own. That needs root, gcc and iptables.
- * The head of each part's file has the details. If `BEFORE` names another built checkout, its queues
- * take turns with the others, so that a change can be judged.
+ * Method: all systems have their default settings, and Spillway has the SDK and real sidecars.
+ * Rounds visit the systems in turn after a warm-up, and medians are reported. "+1 ms" is a round
+ * trip that is added to all TCP alike, in a network namespace of its own. That needs root, gcc and
+ * iptables. The head of each part's file has the details. If `BEFORE` names another built checkout,
+ * its queues take turns with the others, so that a change can be judged.
  * Not asked: lost packets, limited bandwidth, and several workers.
  */
 import { execFileSync, spawn } from "node:child_process";
@@ -18,7 +18,10 @@ import { plans } from "./rounds.ts";
 
 export const runBench: BenchRun = (size, _progress, parts) => {
   const args = ["--net", process.execPath, import.meta.filename, size, ...parts];
-  const child = spawn("unshare", args, { stdio: ["ignore", "inherit", "inherit", "ipc"] });
+  const child = spawn("unshare", args, {
+    stdio: ["ignore", "inherit", "inherit", "ipc"],
+    serialization: "advanced",
+  });
   return nextMessage(child, "the benchmark");
 };
 

@@ -33,7 +33,8 @@ export async function addRoundTrip(
   for (const port of exemptPorts) {
     for (const end of ["sport", "dport"]) iptables(`-A OUTPUT -p tcp --${end} ${port} -j ACCEPT`);
   }
-  // A bare acknowledgement has 52 bytes. Holding those too would only take CPU time from the systems.
+  // A bare acknowledgement has 52 bytes. Holding those too would only take CPU time from the
+  // systems.
   iptables("-A OUTPUT -p tcp -m length --length 53:65535 -j NFQUEUE --queue-bypass");
   const echoMs = await measureEcho();
   if (echoMs < roundTripMs) throw new Error(`an echo takes only ${echoMs} ms`);

@@ -99,6 +99,13 @@ skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
     expect(await transactions()).toBe(3);
   });
 
+  test("large adds have statements of their own", async () => {
+    const { all } = await newPod();
+    const statements = vi.spyOn(all[0].table.database.adds, "queryLate");
+    await Promise.all(all.map((it) => it.add("1".repeat(4_200_000))));
+    expect(statements).toHaveBeenCalledTimes(3);
+  });
+
   test.each([
     ["has lost its term", "update spillway.terms set term = 1 where demand = ID"],
     ["has lost its row", "delete from spillway.items where demand = ID"],

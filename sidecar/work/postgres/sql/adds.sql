@@ -243,14 +243,15 @@ end $$;
 
 -- Inserts the adds of a sidecar. An open transaction may hold the key of one. That fails the whole call,
 -- unless it `is_careful`, which needs a subtransaction for each add. The state of that add is `busy`.
-create function spillway.add_all(demands int[], adds jsonb, requests bytea, is_careful boolean)
+create function spillway.add_all(demands int[], adds jsonb, requests bytea, is_careful boolean,
+  lock_ms int default 0)
 returns table (id bigint, secret bytea, state text) language plpgsql as $$
 declare
   one jsonb;
 begin
   perform spillway.commit_durably();
   if not is_careful then
-    set local lock_timeout = '50ms';
+    perform set_config('lock_timeout', lock_ms::text, true);
     return query select * from spillway.insert_adds(demands, adds, requests, null);
     return;
   end if;

@@ -84,14 +84,12 @@ end;
 
 -- Fails unless `held` is the term, on the server that has granted it. With `locks`, no other term
 -- can begin before the transaction has ended, so the caller's response must be small. It then also
--- fails while a rival is taking the term. The transaction waits only briefly for other locks, because
--- the Demands of a pod share its connection.
+-- fails while a rival is taking the term.
 create function spillway.fence(d int, held bigint, locks boolean) returns void
 language plpgsql as $$
 begin
   if locks then
     perform spillway.commit_durably();
-    set local lock_timeout = '50ms';
     perform from spillway.terms
       where demand = d and term = held and server_start = pg_postmaster_start_time()
       for share skip locked;

@@ -118,12 +118,14 @@ end $$;
 
 -- Marks rows that are not the first of their ordering key. Up to `followers` rows after them are
 -- marked too, so that the backlog of one key takes few loads.
-create function spillway.block(d int, held bigint, behind bigint[], followers int) returns void
+create function spillway.block(d int, held bigint, behind bigint[], followers int,
+  lock_ms int default 0) returns void
 language plpgsql as $$
 declare
   keys text[];
   positions bigint[];
 begin
+  perform set_config('lock_timeout', lock_ms::text, true);
   perform spillway.fence(d, held, true);
   select array_agg(ordering_key), array_agg(last) into keys, positions from (
     select ordering_key, max(position) as last from spillway.items where id = any (behind)
@@ -178,7 +180,7 @@ end $$;
 create function spillway.write(demands int[], terms bigint[], ids bigint[], states spillway.state[],
   sequences bigint[], starts int[], lengths int[], records bytea, due_ms float8[],
   deadline_ms float8[], moves text[], codes text[], patterns text[], failed_ms float8[],
-  retries boolean[], rares jsonb[])
+  retries boolean[], rares jsonb[], lock_ms int default 0)
 returns jsonb language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
@@ -186,6 +188,7 @@ declare
   own record;
   results jsonb[] := array_fill('{}'::jsonb, array[cardinality(demands)]);
 begin
+  perform set_config('lock_timeout', lock_ms::text, true);
   for at in 1 .. cardinality(demands) loop
     perform spillway.fence(demands[at], terms[at], cardinality(ids) > 0 or rares[at] is not null);
     if rares[at] is not null then results[at] := spillway.write_rare(demands[at], rares[at]); end if;

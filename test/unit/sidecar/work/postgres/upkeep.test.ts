@@ -8,6 +8,7 @@ function newUpkeep(time: FakeTime, shared: object, grantCount: () => number | un
   return new Upkeep(table as never, {
     clock: time,
     timers: time,
+    random: { next: () => 0.25 },
     options: queueOptions,
     blockedKeys: () => [],
     kinds: () => [],
@@ -64,4 +65,17 @@ test("idle Demands count and sweep at the same moments, and a change is counted 
   await time.elapse(3_000);
   for (const it of [first, second]) it.close();
   expect([...timesMs]).toEqual([10_000, 20_000, 25_000]);
+});
+
+test("a count that has failed is repeated alone, and not when the others count", async () => {
+  const time = new FakeTime();
+  const calls: string[] = [];
+  const call = async (_: unknown, { share }: { share: number }) => {
+    if (calls.push(`${share} at ${time.nowMs()}`) === 2) throw new Error("timeout");
+    return [{ counts: {}, tookMs: 1 }];
+  };
+  const upkeep = newUpkeep(time, { countEnded: { call } }, () => 0);
+  await time.elapse(20_000);
+  upkeep.close();
+  expect(calls).toEqual(["1 at 1000", "0 at 10000", "1 at 17501", "0 at 20000"]);
 });
