@@ -3,6 +3,8 @@
  * replica with each. The round trip lies between an app and its store, and not between the users
  * and the app.
  */
+import { eventually } from "../../support/eventually.ts";
+import { socketCall } from "../../support/socket-client.ts";
 import { cpuTimeUs } from "../cpu-time.ts";
 import { quantile } from "../quantile.ts";
 import { ratio } from "../report.ts";
@@ -32,14 +34,14 @@ export const express: Part<Plan> = async (plan, figures) => {
     });
   await measure("1 request in 20 writes", 20);
   await measure("every request writes", 1);
-  for (const front of fleet.tier.fronts) await fleet.tier.resizeTable(front, tinyEntryCount);
-  // The replicas move to the new tables meanwhile.
-  await atRate({ ...rate, durationMs: 2_000 }, () => ours.request(Infinity));
-  const countOf = (name: string) => fleet.tier.metricOf("web-0", `spillway_tier_${name}_total`);
-  const before = { hits: await countOf("hits"), misses: await countOf("misses") };
+  for (const front of fleet.tier.fronts) {
+    await fleet.tier.resizeTable(front, tinyEntryCount);
+    const { socketPath, tier } = fleet.tier.sidecarOf(front);
+    await eventually(async () => {
+      const { text } = await socketCall(socketPath, { path: `/v1/tiers/${tier}` });
+      return JSON.parse(text).capacity < 2 * tinyEntryCount;
+    });
+  }
   await measure("every request misses", Infinity);
-  const hits = (await countOf("hits")) - before.hits;
-  const misses = (await countOf("misses")) - before.misses;
-  figures.add("the misses of that case", "spillway", "%", (100 * misses) / (hits + misses));
   return [ratio("Express responses with an old cart", ours.wrongCarts, "<= 0")];
 };
