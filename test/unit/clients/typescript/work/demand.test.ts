@@ -289,7 +289,8 @@ describe("addMany", () => {
     let readCount = 0;
     const endless = { next: () => ({ value: (readCount++, "x".repeat(sizeBytes)) }) };
     void demand.addMany({ [Symbol.iterator]: () => endless });
-    await tick();
+    // It sends a part of the window in each turn of the event loop.
+    for (let turn = 0; turn < 10; turn += 1) await tick();
     expect(readCount).toBe(ahead);
     link.accept(1n);
     await tick();
