@@ -78,8 +78,8 @@ export const mutations: readonly Mutation[] = [
     checker: pgliteTest,
     tests: "default deadline",
     file: `${sql}/adds.sql`,
-    from: "item.ready_at + default_deadline",
-    to: "item.recorded_at + default_deadline",
+    from: "ready_at + deadlines",
+    to: "t + deadlines",
   },
   {
     name: "default-deadline-ignores-run-at-in-sql",
@@ -94,7 +94,7 @@ export const mutations: readonly Mutation[] = [
     checker: pgliteTest,
     tests: "a primary that was replaced",
     file: `${sql}/window.sql`,
-    from: "perform spillway.fence(d, held, cardinality(ids) > 0 or rare is not null);",
+    from: "perform spillway.fence(demands[at], terms[at], cardinality(ids) > 0 or rares[at] is not null);",
     to: "",
   },
   {
