@@ -95,9 +95,8 @@ test("no item that was leased ahead starts after its worker has held the fairnes
 
 test("a worker that turns slow keeps no item from an idle one, and costs none an attempt", async () => {
   const { time, starts, seen, startWorker, spanMs, items } = await rig(40);
-  // The idle one takes 42 ms for each item, so it leases nothing ahead itself.
   await startWorker("slow", (nth) => (nth < 20 ? 1 : 10_000));
-  await startWorker("idle", () => 42);
+  await startWorker("idle", () => 12);
   await time.elapse(3_000);
   const slowAtMs = starts.findLast(({ worker }) => worker === "slow")?.atMs ?? NaN;
   const later = starts.filter(({ atMs }) => atMs > slowAtMs);
@@ -105,7 +104,7 @@ test("a worker that turns slow keeps no item from an idle one, and costs none an
   expect(starts.filter(({ worker }) => worker === "slow")).toHaveLength(20);
   expect(starts.map(({ attempt }) => attempt)).toEqual(Array(40).fill(1));
   expect(await items()).toMatchObject(Array(40).fill({ value: { acquired: 1 } }));
-  expect(spanMs()).toBeLessThan(1_500);
+  expect(spanMs()).toBeLessThan(1_000);
   // Each start follows the last after its run and a round trip, or when the items come back.
   const gapsMs = later.slice(1).map(({ atMs }, at) => atMs - (later[at]?.atMs ?? NaN));
   expect(Math.max(...gapsMs)).toBeLessThan(55);
