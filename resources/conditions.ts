@@ -30,7 +30,7 @@ export const conditionReasons = {
   NoPrimary:
     "Two or more relief pods with the same sessions are missing or do not reach each other, so some or all partitions have no primary. Reads and writes of their sessions fail with `SESSIONS_AWAY`, and nobody is signed out. See docs/runbooks/sessions-without-primary.md. For a Demand with durability Replicated: its primary has ended, does not report or is no longer selected, and no other pod has taken over yet. Adds wait, and then fail with `QUEUE_AWAY`. If it stays like this, look at the pods in `status.term`.",
   NoEligiblePod:
-    "No pod runs that may keep the queue of a Demand with durability Replicated, as after the end of a Job. The next pod that starts begins a new queue.",
+    "No pod runs that may keep the queue of a Demand with durability Replicated, as after the end of a Kubernetes Job. The next pod that starts begins a new queue.",
   PrimaryAlone:
     "A replicated queue has no backup, and would be lost with its primary. It needs a second pod that keeps running and has free memory.",
   BackupNotConfirming:
@@ -70,7 +70,7 @@ export const conditionReasons = {
   ScaledToZero:
     "There is no work, so the Capability is scaled to zero. New items start its pods again.",
   NoProducers:
-    "The selector of a Demand matches no running pod, and workers keep its queue. That is normal between the runs of a Job. Otherwise compare the selector with the labels of your pods.",
+    "The selector of a Demand matches no running pod, and workers keep its queue. That is normal between the runs of a Kubernetes Job. Otherwise compare the selector with the labels of your pods.",
   Settled: "No change is under way.",
   AsExpected: "Nothing is missing.",
   SpecInvalid:

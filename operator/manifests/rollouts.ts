@@ -25,9 +25,9 @@ function controllerOf({ ownerReferences }: OwnedPod) {
 }
 
 /**
- * The workload whose rollouts replace a pod, such as `deployment/web`. A Job is none. Other owners
- * of ReplicaSets, such as Argo Rollouts, also name them `NAME-HASH` and label the pods with that
- * hash. Their kind is unknown here, so their workload is `replicaset/NAME`.
+ * The workload whose rollouts replace a pod, such as `deployment/web`. A Kubernetes Job is none.
+ * Other owners of ReplicaSets, such as Argo Rollouts, also name them `NAME-HASH` and label the pods
+ * with that hash. Their kind is unknown here, so their workload is `replicaset/NAME`.
  */
 export function workloadOf(pod: OwnedPod): string | undefined {
   const { kind, name = "" } = controllerOf(pod) ?? {};

@@ -4,7 +4,7 @@ const payloadBytes = 16 * 1024 * 1024 - 128 * 1024;
 /** The limits of the HTTP and gRPC APIs. */
 export const apiLimits = {
   payloadBytes,
-  /** A JSON body, including a whole batch. Base64 makes bytes fields a third longer. */
+  /** A JSON body, including a whole bulk add. Base64 makes bytes fields a third longer. */
   jsonBodyBytes: 24 * 1024 * 1024,
   /** A body without a payload. An application error has at most 16 KiB of details. */
   smallBodyBytes: 128 * 1024,
@@ -29,13 +29,13 @@ export const apiLimits = {
   /** Characters of a heartbeat's progress. */
   progressLength: 256,
   /** Items that one call adds, or leases that one call settles. */
-  batchItems: 1_000,
+  maxBulkEntries: 1_000,
   /**
-   * The adds that the batches of one Demand have in flight, and their JSON. The windows of 64 pods
-   * fit into a queue's limits on waiting adds.
+   * The adds that the bulk adds of one Demand have in flight, and their JSON. The windows of 64
+   * pods fit into a queue's limits on waiting adds.
    */
-  batchWindowAdds: 250,
-  batchWindowBytes: 1024 * 1024,
+  bulkWindowAdds: 250,
+  bulkWindowBytes: 1024 * 1024,
   pullItems: 100,
   /** Bytes of JSON after which a pull takes no further item. */
   pullJsonLength: 16 * 1024 * 1024,
@@ -66,8 +66,8 @@ export const apiLimits = {
   /** Open connections of the listener for probes and scrapers. */
   opsConnections: 256,
   /** Entries of one page. */
-  pageItems: 1_000,
-  defaultPageItems: 100,
+  maxPageSize: 1_000,
+  defaultPageSize: 100,
   /** The results on one page of items. A page always has at least one item. */
   pageResultBytes: 4 * 1024 * 1024,
   /** JSON of one page of items. The page ends with the item that exceeds it. */

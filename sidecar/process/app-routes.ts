@@ -1,8 +1,8 @@
 /** All HTTP routes of the application API. */
 import type { AppRoutes } from "../http/server/app-server.ts";
-import { batchRoute } from "../work/api/http/batch-route.ts";
+import { bulkAddRoute } from "../work/api/http/bulk-add-route.ts";
 import { acceptBytes, acceptJson, acceptPayloads } from "../http/bodies/body-parsers.ts";
-import { parseBatchBody, parseSettleBody } from "../http/bodies/json-body.ts";
+import { parseBulkAddBody, parseSettleBody } from "../http/bodies/json-body.ts";
 import { capabilityRoutes, pullRoute } from "../work/api/http/capability-routes.ts";
 import { contractRoutes } from "../work/api/http/contract-routes.ts";
 import { adminRoutes } from "../work/api/http/admin-routes.ts";
@@ -38,9 +38,9 @@ export function appRoutes(
       addRoute(payloads, context);
       completeRoute(payloads, settler);
     });
-    await app.register(async (batches) => {
-      acceptJson(batches, context, parseBatchBody);
-      batchRoute(batches, context);
+    await app.register(async (bulk) => {
+      acceptJson(bulk, context, parseBulkAddBody);
+      bulkAddRoute(bulk, context);
     });
     await app.register(async (settlements) => {
       acceptJson(settlements, context, parseSettleBody);

@@ -74,22 +74,22 @@ export class OpsServer {
       return { drained: true };
     });
     // Loaded when the listener opens.
-    void this.app.register(async (items) => {
-      refuseUnconfigured(items, components.node);
-      explainRoute(items, components, (view, call) =>
+    void this.app.register(async (open) => {
+      refuseUnconfigured(open, components.node);
+      explainRoute(open, components, (view, call) =>
         this.#hasToken(call) ? view : redactedExplanation(view),
       );
-      listDemandsRoute(items, components, "pod", (report, call) =>
+      listDemandsRoute(open, components, "pod", (report, call) =>
         this.#isOnPort && !this.#hasToken(call) ? withoutTickets(report) : report,
       );
-      activityRoute(items, components);
-      listCapabilitiesRoute(items, components);
-      listSessionsRoute(items, components, false);
-      acceptJson(items, components);
-      tierRoutes(items, components);
-      listIndexesRoute(items, components);
-      explainSessionRoute(items, components);
-      ringRoutes(items, components.node);
+      activityRoute(open, components);
+      listCapabilitiesRoute(open, components);
+      listSessionsRoute(open, components, false);
+      acceptJson(open, components);
+      tierRoutes(open, components);
+      listIndexesRoute(open, components);
+      explainSessionRoute(open, components);
+      ringRoutes(open, components.node);
     });
     void this.app.register(async (guarded) => {
       requireOpsToken(guarded, components.opsTokens);

@@ -12,7 +12,7 @@ interface Pair {
 
 interface Placed {
   readonly host: string;
-  readonly isOfJob?: boolean;
+  readonly isOfKubernetesJob?: boolean;
   readonly isStandby?: boolean;
 }
 
@@ -21,9 +21,12 @@ export function isMemberOf({ primary, backup }: Pair, { nodeId }: Named): boolea
   return nodeId === primary.nodeId || nodeId === backup?.nodeId;
 }
 
-/** A primary changes places with a backup of a lower tier: producers, then standbys, then Jobs. */
-export function tierOf({ isOfJob, isStandby }: Placed): number {
-  return isOfJob === true ? 2 : Number(isStandby === true);
+/**
+ * A primary changes places with a backup of a lower tier: producers, then standbys, then Kubernetes
+ * Jobs.
+ */
+export function tierOf({ isOfKubernetesJob, isStandby }: Placed): number {
+  return isOfKubernetesJob === true ? 2 : Number(isStandby === true);
 }
 
 /**
@@ -33,6 +36,6 @@ export function tierOf({ isOfJob, isStandby }: Placed): number {
  */
 export function drawbackOf(pod: Placed, primary: Placed): number {
   const isNear = Number(pod.host === primary.host);
-  const countsHostFirst = tierOf(primary) === 0 && pod.isOfJob !== true;
+  const countsHostFirst = tierOf(primary) === 0 && pod.isOfKubernetesJob !== true;
   return countsHostFirst ? 2 * isNear + tierOf(pod) : 2 * tierOf(pod) + isNear;
 }

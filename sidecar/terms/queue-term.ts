@@ -46,8 +46,11 @@ export interface DemandPod extends Member {
   readonly state: "running" | "stopping" | "ended";
   /** Whether it may be primary or backup. If the Demand has dedicated pods, no other may. */
   readonly isEligible: boolean;
-  /** The pod of a Job is about to end, so it is primary or backup only if no other pod can be. */
-  readonly isOfJob?: boolean;
+  /**
+   * The pod of a Kubernetes Job is about to end, so it is primary or backup only if no other pod
+   * can be.
+   */
+  readonly isOfKubernetesJob?: boolean;
   /** A worker's pod, which is primary or backup only while the producers cannot do as well. */
   readonly isStandby?: boolean;
   readonly startedAtMs: number;

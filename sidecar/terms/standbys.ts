@@ -2,8 +2,8 @@
  * Standbys: workers whose sidecars keep a replicated queue while its producers cannot.
  *
  * **Problem.** A queue that lives only in its producers is lost when they all end at once, as with
- * `Recreate`, a Job, or the loss of their node. The workers' sidecars run anyway, with the same
- * code and in the same trust domain.
+ * `Recreate`, a Kubernetes Job, or the loss of their node. The workers' sidecars run anyway, with
+ * the same code and in the same trust domain.
  *
  * **Naming.** The authority names two running workers, on different hosts if it can, and stores
  * them with the term. Only stored standbys get the Demand, so a new operator knows them. They run
@@ -77,7 +77,7 @@ function fittest({ demand, term, primaryHost, candidates, isPatient }: StandbyRe
     host !== "" && chosen.some((it) => it.host === host);
   const byFitness = (one: Candidate, other: Candidate): number =>
     Number(isMemberOf(term, other)) - Number(isMemberOf(term, one)) ||
-    Number(one.isOfJob === true) - Number(other.isOfJob === true) ||
+    Number(one.isOfKubernetesJob === true) - Number(other.isOfKubernetesJob === true) ||
     Number(isCovered(one)) - Number(isCovered(other)) ||
     Number(other.isStandby) - Number(one.isStandby) ||
     Number(one.host === primaryHost) - Number(other.host === primaryHost) ||

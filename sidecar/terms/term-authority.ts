@@ -237,7 +237,9 @@ export class TermAuthority {
     const isSpare = (pod: DemandPod): boolean =>
       pod.isEligible && pod.state === "running" && !isMemberOf(term, pod);
     const rankOf = (pod: DemandPod): number =>
-      isMemberOf(term, pod) || pod.isStandby ? 3 : Number(isSpare(pod)) * (pod.isOfJob ? 1 : 2);
+      isMemberOf(term, pod) || pod.isStandby
+        ? 3
+        : Number(isSpare(pod)) * (pod.isOfKubernetesJob ? 1 : 2);
     pods.sort((one, other) => rankOf(other) - rankOf(one) || other.startedAtMs - one.startedAtMs);
     const isPodStarting =
       !pods.some(isSpare) && (this.#facts.isPodPending === true || this.#allPods().some(isSpare));

@@ -75,9 +75,13 @@ export function noticeToMessage(demandUid: string, notice: TermNotice): NoticeMe
 export function noticeFromMessage(message: NoticeMessage): TermNotice | undefined {
   const term = message.term && termFromMessage(message.term);
   const pods = message.pods.map((pod): DemandPod => {
-    const { hasEnded, isStopping, isEligible, isOfJob, isStandby, startedAtMs, host } = pod;
+    const { hasEnded, isStopping, isEligible, isOfKubernetesJob, isStandby, startedAtMs, host } =
+      pod;
     const state = hasEnded ? "ended" : isStopping ? "stopping" : "running";
-    const tier = { ...(isOfJob && { isOfJob }), ...(isStandby && { isStandby }) };
+    const tier = {
+      ...(isOfKubernetesJob && { isOfKubernetesJob }),
+      ...(isStandby && { isStandby }),
+    };
     return { ...memberOf(pod), state, isEligible, ...tier, startedAtMs, host };
   });
   return term && { term, pods, ...(message.isPodStarting && { isPodStarting: true }) };

@@ -127,7 +127,7 @@ test(
 );
 
 test(
-  "ItemsLost is reported for a Job that leaves items, not a finished Job or a Disk restart",
+  "ItemsLost is reported for a Kubernetes Job that leaves items, not a finished Kubernetes Job or a Disk restart",
   options,
   async () => {
     const succeed = async ({ process, pod }: SidecarProcess): Promise<void> => {

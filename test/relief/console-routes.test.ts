@@ -39,7 +39,7 @@ afterAll(() => up.remove());
 
 async function add(pod: string, length: number, options = {}): Promise<string[]> {
   const items = Array.from({ length }, () => ({ request: { width: 7 }, options }));
-  const added = await up.call(pod, `/v1/demands/${demand}/items/batch`, { items });
+  const added = await up.call(pod, `/v1/demands/${demand}/items/bulk`, { items });
   return added.items.map(({ ticket }: Json) => ticket);
 }
 

@@ -37,7 +37,7 @@ test("a replicated queue keeps its promises through the rollouts and faults of 2
     faults: 0,
     moves: 0,
     interrupted: 0,
-    jobPods: 0,
+    kubernetesJobPods: 0,
     cleanEnds: 0,
     workerEnds: 0,
     standbyPrimaries: 0,
@@ -52,7 +52,7 @@ test("a replicated queue keeps its promises through the rollouts and faults of 2
   expect(totals.faults).toBeGreaterThan(50);
   expect(totals.moves).toBeGreaterThan(80);
   expect(totals.interrupted).toBeGreaterThan(0);
-  expect(totals.jobPods).toBeGreaterThan(10);
+  expect(totals.kubernetesJobPods).toBeGreaterThan(10);
   expect(totals.cleanEnds).toBeGreaterThan(1);
   expect(totals.workerEnds).toBeGreaterThan(50);
   expect(totals.standbyPrimaries).toBeGreaterThan(10);

@@ -36,14 +36,14 @@ export class MemoryAuthority {
   }
 
   /** The link for `startNode`, which must be given the same `incarnation`. */
-  linkOf(nodeId: string, incarnation: number, { isOfJob = false } = {}): AuthorityLink {
+  linkOf(nodeId: string, incarnation: number, { isOfKubernetesJob = false } = {}): AuthorityLink {
     const from = { nodeId, incarnation };
     const startedAtMs = this.#time.nowMs() + this.#pods.size;
     const pod: DemandPod = {
       ...from,
       state: "running",
       isEligible: true,
-      isOfJob,
+      isOfKubernetesJob,
       startedAtMs,
       host: "",
     };

@@ -79,8 +79,8 @@ export interface ClusterNodeSpec {
   readonly openStore?: () => QueueStore;
   /** That disk outlives the pod; taken at the start. */
   readonly isPersistent?: boolean;
-  /** It is the pod of a Job, and never primary or backup; taken at the start. */
-  readonly isJob?: boolean;
+  /** It is the pod of a Kubernetes Job, and never primary or backup; taken at the start. */
+  readonly isOfKubernetesJob?: boolean;
   /** Read at the start. @default a logger that discards everything */
   readonly logger?: Logger;
 }
@@ -196,7 +196,9 @@ export class NodeCluster {
       self,
       neighbourhood: new Neighbourhood({ ...components, self, transport }),
       receiveBudget: transport.receiveBudget,
-      authority: this.authority.linkOf(nodeId, self.incarnation, { isOfJob: spec.isJob === true }),
+      authority: this.authority.linkOf(nodeId, self.incarnation, {
+        isOfKubernetesJob: spec.isOfKubernetesJob === true,
+      }),
       ticks: time,
       maxInputsPerTick: spec.maxInputsPerTick ?? 32,
       endsRemoved,

@@ -40,8 +40,8 @@ the pods and the next step. On one machine, use \`spillway status FOLDER\`.
 
 If only one job is stuck, \`spillway explain -n NAMESPACE TICKET\` says why. TICKET is the job's id.
 
-In the tables, the column "you see" has the condition, the words that a command prints, and the alert. These messages call a job an *item*,
-and a worker's pod a *provider*. [The glossary](../reference/glossary.md) has our other words.
+In the tables, the column "you see" has the condition, the words that a command prints, and the alert.
+[The glossary](../reference/glossary.md) defines their terms.
 
 You can ignore \`MulticastReachable=False\`, because [multicast is optional](install.md#multicast).
 [The fault tests](../background/faults.md) show what happens to jobs while pods, nodes or the API server fail.

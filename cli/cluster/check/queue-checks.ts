@@ -135,7 +135,7 @@ function whyAllPodsEnd(
   capabilities: readonly OwnResource[],
 ): string | undefined {
   const lasting = pods.filter((pod) => !isOwnedBy(pod, "Job"));
-  if (pods.length > 0 && lasting.length === 0) return "its pods all belong to Jobs";
+  if (pods.length > 0 && lasting.length === 0) return "its pods all belong to Kubernetes Jobs";
   for (const workload of workloads) {
     const cause = whyWorkloadEmpties(workload, capabilities);
     if (cause === undefined || !lasting.every((pod) => isOfWorkload(pod, workload))) continue;

@@ -179,7 +179,7 @@ function isScaledToZero({ name, counts }: DemandStatus, { demands }: ObservedNam
   return counts.ready === 0 && conditions.some(({ reason }) => reason === "ScaledToZero");
 }
 
-/** The names of the resources whose pods have all finished, as those of a Job do. */
+/** The names of the resources whose pods have all finished, as those of a Kubernetes Job do. */
 function finishedResources({ pods, demands, capabilities, tiers }: ObservedNamespace) {
   const namesOf = <Stored extends StoredDemand | StoredCapability | StoredSessionTier>(
     all: readonly ReadStored<Stored>[],

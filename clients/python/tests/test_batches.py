@@ -267,9 +267,9 @@ def test_batches_nest_four_deep(environment: Environment) -> None:
     with pytest.raises(SpillwayError, match="INVALID_STEP"):
         ticket.result()
     ticket.result()
-    items = environment.added(jobs)
-    assert [(it.batch_id or "0")[0] for it in items] == list("01234")
-    assert [it.state for it in items] == ["done"] * 4 + ["dead"]
+    added = environment.added(jobs)
+    assert [(it.batch_id or "0")[0] for it in added] == list("01234")
+    assert [it.state for it in added] == ["done"] * 4 + ["dead"]
 
 
 @pytest.mark.parametrize(

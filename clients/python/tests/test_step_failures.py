@@ -58,8 +58,8 @@ class Story:
         return self.environment.added(jobs)[0]
 
 
-def saved_by(item: AddedItem) -> Any:
-    return json.loads(item._checkpoint or "")
+def saved_by(added: AddedItem) -> Any:
+    return json.loads(added._checkpoint or "")
 
 
 @pytest.fixture
@@ -83,11 +83,11 @@ def test_every_attempt_catches_the_same_error_of_a_step_that_ran_once(story: Sto
             seen.append((copy.step, copy.name, copy.code, copy.message, error.__cause__))
         current_attempt().sleep("rest", 1)
 
-    item = story.run(work)
+    added = story.run(work)
     failure = {"name": "RejectError", "code": "DECLINED", "message": "€" * 85}
-    assert (item.state, story.ran) == ("done", ["charge"])
+    assert (added.state, story.ran) == ("done", ["charge"])
     assert seen == [("charge", *failure.values(), None)] * 2
-    assert saved_by(item)["steps"][0] == {"name": "charge", "durationMs": 0, "failure": failure}
+    assert saved_by(added)["steps"][0] == {"name": "charge", "durationMs": 0, "failure": failure}
 
 
 def test_a_middleware_gets_the_original_error_and_its_step_forfeits_no_retry(story: Story) -> None:
@@ -126,9 +126,9 @@ def test_a_saved_failure_kills_the_job_and_a_redrive_forgets_only_that(
             job.step("notify", story.passes)
             raise ConnectionError from error
 
-    item = story.run(work)
-    assert (item.state, item.attempts) == ("dead", 1)
-    assert "is_last_attempt" in str(item.outcome) and "in fails" in caplog.text
+    added = story.run(work)
+    assert (added.state, added.attempts) == ("dead", 1)
+    assert "is_last_attempt" in str(added.outcome) and "in fails" in caplog.text
     jobs.redrive_many(all=True)
     story.go_on()
     assert story.ran == ["handled", "bad", "clean", "notify", "bad"]
@@ -326,9 +326,9 @@ def test_a_failure_beside_a_sleep_is_retried_unless_a_new_call_follows(
                     await job.save_async(1)
             raise
 
-    item = story.run(work)
-    assert (item.state, story.ran) == (state, ran)
-    assert "isProvisional" not in str(saved_by(item))
+    added = story.run(work)
+    assert (added.state, story.ran) == (state, ran)
+    assert "isProvisional" not in str(saved_by(added))
 
 
 @pytest.mark.parametrize("is_rejection", [True, False])
@@ -384,12 +384,12 @@ def test_one_redrive_runs_all_failed_branches_again(
             await step("notify", story.passes)
             raise error
 
-    item = story.run(work)
+    added = story.run(work)
     caplog.clear()
     jobs.redrive_many(all=True)
     for _ in range(5):
         story.environment.run()
-    assert (item.state, story.ran, caplog.text) == ("done", [*"abcde", "notify", *"abcde"], "")
+    assert (added.state, story.ran, caplog.text) == ("done", [*"abcde", "notify", *"abcde"], "")
 
 
 def test_a_failure_that_is_saved_after_a_redrive_kills_the_job_again(story: Story) -> None:
@@ -468,8 +468,8 @@ def test_the_original_errors_in_a_task_group_decide(
             for index in range(len(errors)):
                 group.create_task(current_attempt().step_async(str(index), bad))
 
-    item = story.run(work)
-    assert (item.state, item.attempts) == (state, attempts)
+    added = story.run(work)
+    assert (added.state, added.attempts) == (state, attempts)
 
 
 @pytest.mark.parametrize(

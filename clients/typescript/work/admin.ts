@@ -197,7 +197,7 @@ export class Admin<Req, Res> {
 
   async list(given: ItemFilter, options: ListItemsOptions): Promise<ItemPage<Res, Req>> {
     checkOptions("list", options, { limit: "number", cursor: "string" });
-    const { limit = apiLimits.defaultPageItems, cursor } = options;
+    const { limit = apiLimits.defaultPageSize, cursor } = options;
     const filter = filterMessage("list", given);
     const value = { $typeName: "spillway.app.v1.ListItems", filter, limit, cursor } as const;
     checkValid(readQuery(value));

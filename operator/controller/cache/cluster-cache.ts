@@ -343,7 +343,7 @@ export class ClusterCache extends Caches {
       const hasProducerBesides = (podUids: ReadonlySet<string>): boolean =>
         this.podsSelectedBy(demand).some((it) => {
           const { uid, deleted, terminated, pending } = observedPod(it);
-          const isLasting = !deleted && !terminated && !pending && it.isOfJob !== true;
+          const isLasting = !deleted && !terminated && !pending && it.isOfKubernetesJob !== true;
           return isLasting && !podUids.has(uid) && doesSelect(demand, it);
         });
       return [
@@ -568,7 +568,7 @@ function older(one: CachedCapability, other: CachedCapability): CachedCapability
   return isOlder(other, one) ? other : one;
 }
 
-/** A pod that has terminated had its grace period, and may be that of an old Job. */
+/** A pod that has terminated had its grace period, and may be that of an old Kubernetes Job. */
 function unreportedQueueOf(
   { cached, state, removedAtMs }: MaybeRemoved,
   leaderSinceMs: number,
@@ -614,7 +614,7 @@ function queueIncarnationsOf(
   };
   const currentState = (): Pick<QueueIncarnation, "state" | "sinceMs"> => {
     const sinceMs = state.sinceMs + originMs;
-    // The pod of a Job may be removed days after it has terminated.
+    // The pod of a Kubernetes Job may be removed days after it has terminated.
     if (terminated && !state.attached) return { state: "PodEnded", sinceMs };
     if (removedAtMs !== undefined) return { state: "PodEnded", sinceMs: removedAtMs };
     if (state.attached) return { state: "connected", sinceMs };

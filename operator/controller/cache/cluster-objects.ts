@@ -21,8 +21,8 @@ export interface CachedPod extends ApiObject {
   readonly trust?: InjectedTrust;
   /** Its labels were dropped, so it is unknown which resources select it. */
   readonly hasTooManyLabels?: true;
-  /** A Job owns it, so it is about to end. */
-  readonly isOfJob?: true;
+  /** A Kubernetes Job owns it, so it is about to end. */
+  readonly isOfKubernetesJob?: true;
   /** The kind and the name of the workload whose rollouts replace it, if there is one. */
   readonly workload?: string;
   /** Identifies its template among those of its workload. */
@@ -89,14 +89,14 @@ export function slimPod(pod: CachedPod): CachedPod {
   };
   const cpuMillicores = cpuMillicoresOf(pod.spec);
   const trust = injectedTrust(pod);
-  const isOfJob = metadata.ownerReferences?.some(({ kind }) => kind === "Job") === true;
+  const isOfKubernetesJob = metadata.ownerReferences?.some(({ kind }) => kind === "Job") === true;
   const workload = workloadOf(metadata);
   const releasesRevision = metadata.annotations?.[ownAnnotations.rollout] === rolloutProceeds;
   const cached = {
     metadata: slim,
     ...(trust === undefined ? {} : { trust }),
     ...(hasTooManyLabels ? { hasTooManyLabels } : {}),
-    ...(isOfJob ? { isOfJob } : {}),
+    ...(isOfKubernetesJob ? { isOfKubernetesJob } : {}),
     ...(workload !== undefined && { workload, revision: revisionOf(metadata) }),
     ...(releasesRevision && { releasesRevision }),
     ...(isOnLostNode(pod) && { isOnLostNode: true as const }),

@@ -39,7 +39,7 @@ export function demandPodOf(
     incarnation: Number(state?.incarnation ?? 0),
     state: deleted || state?.report?.draining === true ? "stopping" : "running",
     isEligible: isEligiblePod(demand, cached),
-    ...(cached.isOfJob && { isOfJob: true }),
+    ...(cached.isOfKubernetesJob && { isOfKubernetesJob: true }),
     startedAtMs: createdAtMs,
     host: state?.kubeNode ?? "",
   };

@@ -9,7 +9,7 @@ export interface KeptQueue {
   readonly hasStandbys: boolean;
   /** It has unfinished items, dead items or schedules. */
   readonly hasState: boolean;
-  /** Whether a producer outside these pods runs, and is neither stopping nor a Job's. */
+  /** Whether a producer outside these pods runs, and is neither stopping nor a Kubernetes Job's. */
   readonly hasProducerBesides: (podUids: ReadonlySet<string>) => boolean;
 }
 

@@ -7,7 +7,7 @@ import { payloadLimits } from "../../contract/payload-rules.ts";
 import { ApiError } from "../problems/api-error.ts";
 import { apiLimits } from "../limits.ts";
 
-/** The limits of a body without its payloads. The depth allows for a payload inside a batch. */
+/** The limits of a body without its payloads. The depth allows for a payload inside a bulk add. */
 const bodyLimits = { maxDepth: 110, maxValues: 100_000 } as const;
 
 /** @returns undefined for an empty body. @throws {ApiError} INVALID_ARGUMENT. */
@@ -23,7 +23,7 @@ export function parseJsonBody(bytes: Buffer): unknown {
 }
 
 /** Like `parseJsonBody`, but each `items[].request` is left as JSON bytes. */
-export function parseBatchBody(bytes: Buffer): unknown {
+export function parseBulkAddBody(bytes: Buffer): unknown {
   return parseAroundPayloads(bytes, { list: "items", member: "request" });
 }
 
@@ -48,7 +48,7 @@ function parseAroundPayloads(bytes: Buffer, path: PayloadPath): unknown {
   let restFrom = 0;
   forEachPayload(bytes, path, (start, end) => {
     // The route's schema will refuse a longer list.
-    if (payloads.length === apiLimits.batchItems) return;
+    if (payloads.length === apiLimits.maxBulkEntries) return;
     rest.push(bytes.subarray(restFrom, start), Buffer.from(String(payloads.length)));
     payloads.push(bytes.subarray(start, end));
     restFrom = end;

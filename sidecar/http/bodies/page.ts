@@ -22,7 +22,7 @@ export function paginate<T>(
   keyOf: (entry: T) => string,
   query: PageQuery,
 ): Page<T> {
-  const { limit = apiLimits.defaultPageItems, cursor } = query;
+  const { limit = apiLimits.defaultPageSize, cursor } = query;
   const keyed = all
     .map((entry) => ({ key: keyOf(entry), entry }))
     .filter(({ key }) => cursor === undefined || key > cursor)

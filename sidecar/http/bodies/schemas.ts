@@ -16,8 +16,8 @@ export const pageQuerySchema = {
     limit: {
       type: "integer",
       minimum: 1,
-      maximum: apiLimits.pageItems,
-      default: apiLimits.defaultPageItems,
+      maximum: apiLimits.maxPageSize,
+      default: apiLimits.defaultPageSize,
     },
     cursor: { type: "string", maxLength: 256, description: "`next` from the page before." },
   },

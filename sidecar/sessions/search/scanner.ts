@@ -35,7 +35,7 @@ export interface ScannerComponents {
 }
 
 /** One call, whose page is being filled. */
-interface Job {
+interface Scan {
   readonly request: ScanRequest;
   readonly plan: SearchPlan;
   readonly respond: (result: CallResult) => void;
@@ -55,7 +55,7 @@ const pauseFactor = 3;
  */
 const page = { matches: 500, cellBytes: 262_144, waitMs: 500 } as const;
 /** Each front has at most two calls here. */
-const maxJobs = 512;
+const maxScans = 512;
 
 const moved: CallResult = { type: "moved" };
 
@@ -63,14 +63,14 @@ const moved: CallResult = { type: "moved" };
 export class Scanner {
   readonly #components: ScannerComponents;
   readonly #scheduler: Scheduler;
-  readonly #jobs = new Set<Job>();
+  readonly #scans = new Set<Scan>();
   #pausedUntilMs = -Infinity;
 
   constructor(components: ScannerComponents) {
     this.#components = components;
     this.#scheduler = new Scheduler({
       ...components,
-      nextDeadlineMs: () => (this.#jobs.size === 0 ? Infinity : this.#pausedUntilMs),
+      nextDeadlineMs: () => (this.#scans.size === 0 ? Infinity : this.#pausedUntilMs),
       onDeadline: (nowMs) => this.#work(nowMs),
     });
   }
@@ -79,7 +79,7 @@ export class Scanner {
   add(bytes: Uint8Array, respond: (result: CallResult) => void): void {
     const { clock, tier } = this.#components;
     const nowMs = clock.nowMs();
-    const request = this.#jobs.size < maxJobs ? decodeScanRequest(bytes) : undefined;
+    const request = this.#scans.size < maxScans ? decodeScanRequest(bytes) : undefined;
     const plan = request && planSearch(request.source, tier);
     if (request === undefined || plan?.ok !== true) {
       respond(moved);
@@ -87,7 +87,7 @@ export class Scanner {
     }
     const times = { beganAtMs: nowMs - request.ageMs, dueAtMs: nowMs + page.waitMs };
     const progress = { matches: [], cellBytes: 0, after: request.after };
-    this.#jobs.add({ request, plan: plan.value, respond, ...times, ...progress });
+    this.#scans.add({ request, plan: plan.value, respond, ...times, ...progress });
     this.#scheduler.arm();
   }
 
@@ -97,18 +97,18 @@ export class Scanner {
 
   #work(nowMs: number): void {
     // A search by a tag is short, and must not wait for one that reads everything.
-    const [job] = [...this.#jobs].toSorted(
+    const [scan] = [...this.#scans].toSorted(
       (one, other) =>
         Number(one.plan.tag === undefined) - Number(other.plan.tag === undefined) ||
         one.beganAtMs - other.beganAtMs,
     );
     try {
-      if (job !== undefined) this.#slice(job, nowMs + sliceMs);
+      if (scan !== undefined) this.#slice(scan, nowMs + sliceMs);
     } catch (error) {
-      if (job !== undefined) this.#end(job, moved);
+      if (scan !== undefined) this.#end(scan, moved);
       this.#components.onError(error);
     }
-    for (const it of this.#jobs) if (it.dueAtMs <= nowMs) this.#sendPage(it, false);
+    for (const it of this.#scans) if (it.dueAtMs <= nowMs) this.#sendPage(it, false);
     const endMs = this.#components.clock.nowMs();
     // If this process was paused meanwhile, the slice only seems to have been long.
     const pauseMs = Math.min(pauseFactor * (endMs - nowMs), page.waitMs);
@@ -118,31 +118,31 @@ export class Scanner {
     this.#pausedUntilMs = endMs + pauseMs - creditMs;
   }
 
-  #slice(job: Job, untilMs: number): void {
+  #slice(scan: Scan, untilMs: number): void {
     const { clock, epochMs } = this.#components;
     const nowEpochMs = epochMs();
-    if (nowEpochMs === undefined || !this.#mayScan(job.request)) {
-      this.#end(job, moved);
+    if (nowEpochMs === undefined || !this.#mayScan(scan.request)) {
+      this.#end(scan, moved);
       return;
     }
-    const { request, prefixes } = job.plan;
-    for (const [key, record] of this.#entriesOf(job)) {
-      job.after = key;
+    const { request, prefixes } = scan.plan;
+    for (const [key, record] of this.#entriesOf(scan)) {
+      scan.after = key;
       const isCovered = record.prefixes?.some((it) => prefixes.has(it)) === true;
       const document =
         isCovered && isAlive(record, nowEpochMs) ? documentOf(record, request.schema) : undefined;
       const cells = document && match(request, document);
       if (cells !== undefined) {
-        job.cellBytes += cellBytesOf(cells);
-        job.matches.push({ key, version: versionOf(record), cells });
+        scan.cellBytes += cellBytesOf(cells);
+        scan.matches.push({ key, version: versionOf(record), cells });
       }
-      if (job.matches.length >= page.matches || job.cellBytes >= page.cellBytes) {
-        this.#sendPage(job, false);
+      if (scan.matches.length >= page.matches || scan.cellBytes >= page.cellBytes) {
+        this.#sendPage(scan, false);
         return;
       }
       if (clock.nowMs() >= untilMs) return;
     }
-    this.#sendPage(job, true);
+    this.#sendPage(scan, true);
   }
 
   #mayScan({ epoch: number, partitions }: ScanRequest): boolean {
@@ -153,7 +153,7 @@ export class Scanner {
     return epoch.number === number && partitions.every(counts);
   }
 
-  *#entriesOf({ request: { partitions }, plan: { tag }, after }: Job): Iterable<Entry> {
+  *#entriesOf({ request: { partitions }, plan: { tag }, after }: Scan): Iterable<Entry> {
     const { store } = this.#components;
     if (tag !== undefined) {
       for (const [key] of store.tagged(tag, new Set(partitions), after)) {
@@ -169,12 +169,15 @@ export class Scanner {
     }
   }
 
-  #sendPage(job: Job, isComplete: boolean): void {
+  #sendPage(scan: Scan, isComplete: boolean): void {
     const { generations } = this.#components.owner.view;
-    this.#end(job, { type: "scanned", page: encodeScanPage({ ...job, isComplete, generations }) });
+    this.#end(scan, {
+      type: "scanned",
+      page: encodeScanPage({ ...scan, isComplete, generations }),
+    });
   }
 
-  #end(job: Job, result: CallResult): void {
-    if (this.#jobs.delete(job)) job.respond(result);
+  #end(scan: Scan, result: CallResult): void {
+    if (this.#scans.delete(scan)) scan.respond(result);
   }
 }

@@ -9,8 +9,8 @@ import { deliver, leaseOf, toProvider } from "../core/messages.ts";
 import { wrapNumber } from "../core/item-counters.ts";
 
 /** The limits of one Deliver message. A single larger request gets a message of its own. */
-const maxBatchItems = 256;
-const maxBatchBytes = 1_048_576;
+const maxMessageItems = 256;
+const maxMessageBytes = 1_048_576;
 
 /** An item whose delay was cut short may have a year left, which fits no uint32 and no timer. */
 const maxDeliveredDeadlineMs = 2 ** 31 - 1;
@@ -118,20 +118,20 @@ function grant(state: DemandState, { item, channel, nowMs }: Grant): Delivery {
 function flush(state: DemandState, channel: DemandChannel): void {
   const outbox = channel.outbox;
   channel.outbox = [];
-  let batch: Delivery[] = [];
+  let pending: Delivery[] = [];
   let bytes = 0;
   for (const delivery of outbox) {
     const sizeBytes = delivery.request.length + (delivery.checkpoint?.length ?? 0);
-    const full = batch.length >= maxBatchItems || bytes + sizeBytes > maxBatchBytes;
-    if (full && batch.length > 0) {
-      state.send(channel.id, deliver(batch));
-      batch = [];
+    const full = pending.length >= maxMessageItems || bytes + sizeBytes > maxMessageBytes;
+    if (full && pending.length > 0) {
+      state.send(channel.id, deliver(pending));
+      pending = [];
       bytes = 0;
     }
-    batch.push(delivery);
+    pending.push(delivery);
     bytes += sizeBytes;
   }
-  if (batch.length > 0) state.send(channel.id, deliver(batch));
+  if (pending.length > 0) state.send(channel.id, deliver(pending));
 }
 
 /**

@@ -38,10 +38,10 @@
  * - A former primary confirms changes at once. Its copy skips the records that they have replaced.
  * - A group of one restores in its first tick, because no partner waits for it.
  *
- * **Standbys and Jobs.** Two workers stand by (sidecar/terms/standbys.ts). One is filled if no
- * producer can be the backup, or none on another host where the standby is. The pod of a Job is the
- * last choice. As the backup, either is replaced once a better pod is filled. As the primary, it
- * changes places with a backup of a lower tier (`tierOf`).
+ * **Standbys and Kubernetes Jobs.** Two workers stand by (sidecar/terms/standbys.ts). One is filled
+ * if no producer can be the backup, or none on another host where the standby is. The pod of a
+ * Kubernetes Job is the last choice. As the backup, either is replaced once a better pod is filled.
+ * As the primary, it changes places with a backup of a lower tier (`tierOf`).
  *
  * **A stopping pod** waits only for something that can come. If no third pod runs or starts within
  * 3 s, a primary that stays asks for a term without its stopping backup. The last primary works off

@@ -45,10 +45,10 @@ export function sliceOf(message: SliceMessage): BulkSlice {
 export function readQuery({ filter: message, limit, cursor }: ListItems): WorkResult<ItemsQuery> {
   const filter = readFilter(message);
   if (!filter.ok) return filter;
-  if (limit >= 1 && limit <= apiLimits.pageItems) {
+  if (limit >= 1 && limit <= apiLimits.maxPageSize) {
     return { ok: true, value: { filter: filter.value, limit, cursor } };
   }
-  const detail = `limit is ${limit}. It must be from 1 to ${apiLimits.pageItems}.`;
+  const detail = `limit is ${limit}. It must be from 1 to ${apiLimits.maxPageSize}.`;
   return refused({ code: "INVALID_ARGUMENT", detail });
 }
 

@@ -246,7 +246,7 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
       "select spillway.add('locked', '1', idempotency_key => 'k')",
     );
     const items = [{ request: 1, options: { idempotencyKey: "k" } }, { request: 2 }];
-    const addBoth = async () => (await ask("locked", "POST ~/items/batch", { items })).items;
+    const addBoth = async () => (await ask("locked", "POST ~/items/bulk", { items })).items;
     expect(await addBoth()).toMatchObject([
       { problem: { code: "QUEUE_AWAY" } },
       { state: "ready" },

@@ -30,9 +30,7 @@ function producerMethods(demand: string, socket: string) {
       if (options.runAt === undefined && !Object.values(options).join().includes("\n")) {
         return (await send(post(`${demand}/items`, request, headersOf(options)))).ticket;
       }
-      const { items } = await send(
-        post(`${demand}/items/batch`, { items: [{ request, options }] }),
-      );
+      const { items } = await send(post(`${demand}/items/bulk`, { items: [{ request, options }] }));
       return unlessRefused(items[0].problem ?? items[0]).ticket;
     },
     async result(id: string): Promise<Ending> {

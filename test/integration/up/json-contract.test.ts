@@ -103,10 +103,10 @@ test.each([exact, "null", "false", "0", '""', "[]"])(
   },
 );
 
-test("a batch carries scalars and null", async () => {
+test("a bulk add carries scalars and null", async () => {
   const requests = ["7", "null", exact];
   const body = `{"items":[${requests.map((it) => `{"request":${it}}`).join()}]}`;
-  const { items } = JSON.parse((await post("web", "demands/echo/items/batch", body)).text);
+  const { items } = JSON.parse((await post("web", "demands/echo/items/bulk", body)).text);
   for (const [index, request] of requests.entries()) {
     const { text } = await read(`items/${items[index].ticket}?wait=30s`);
     expect(text).toContain(`"result":${request}}`);

@@ -77,7 +77,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("a
     const items = Array.from({ length }, () => ({ request: { to }, options: { fairnessKey: to } }));
     const { text } = await socketCall(socketPath, {
       method: "POST",
-      path: "/v1/demands/mails/items/batch",
+      path: "/v1/demands/mails/items/bulk",
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ items }),
     });

@@ -256,7 +256,7 @@ describe("routine cluster operations", () => {
     expect(new Set(seen)).toEqual(new Set([`spillway-sidecar:${secondTag}`]));
   });
 
-  test("a Job with a sidecar completes, under Pod Security restricted", async () => {
+  test("a Kubernetes Job with a sidecar completes, under Pod Security restricted", async () => {
     const job = {
       apiVersion: "batch/v1",
       kind: "Job",
@@ -286,7 +286,7 @@ describe("routine cluster operations", () => {
       },
     };
     await suffer({
-      name: "a Job with a sidecar",
+      name: "a Kubernetes Job with a sidecar",
       run: async () => {
         const input = JSON.stringify(job);
         kubectl(["-n", namespace, "apply", "-f", "-"], { input });

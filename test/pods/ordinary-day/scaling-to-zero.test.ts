@@ -7,10 +7,10 @@ import { farNode, installOnControlNode, producers, workers } from "./workloads.t
 
 beforeAll(installOnControlNode);
 
-test.concurrent("the items of a Job are done after its end", async (context) => {
+test.concurrent("the items of a Kubernetes Job are done after its end", async (context) => {
   const day = new Day(context, "job");
   await day.deploy(workers(1, 200));
-  // The work takes 30 s, so the Job's sidecar cannot finish it within its grace period.
+  // The work takes 30 s, so the Kubernetes Job's sidecar cannot finish it within its grace period.
   const [items, graceSeconds] = [150, 15];
   const program = { run: ["items.ts", "add", String(items)], labels: ends.asks, node: farNode() };
   const template = podTemplate({ ...program, graceSeconds, restartPolicy: "Never" });
@@ -20,7 +20,7 @@ test.concurrent("the items of a Job are done after its end", async (context) => 
   const tickets = (await day.kubectl("logs", "job/once", "-c", "app-0")).trim().split("\n");
   const unfinished = () => tickets.filter((it) => !day.done().some(({ ticket }) => ticket === it));
   expect(tickets).toHaveLength(items);
-  expect(unfinished().length, "the items that outlive the Job").toBeGreaterThan(0);
+  expect(unfinished().length, "the items that outlive the Kubernetes Job").toBeGreaterThan(0);
   await day.until("the work on all items", () => unfinished().length === 0);
 });
 

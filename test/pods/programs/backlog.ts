@@ -1,5 +1,5 @@
 /**
- * `add BYTES COUNT` adds items of that size in batches, and prints the ticket of each that was
+ * `add BYTES COUNT` adds items of that size in bulk adds, and prints the ticket of each that was
  * acknowledged. It stops early if the queue stays full, and its last line is then the refusal.
  * `count` prints how many items are in each state, as a line of JSON.
  * `delay BYTES COUNT` is like `add`, but the items wait for a day.
@@ -19,26 +19,26 @@ const item = {
   request: { name: "x".repeat(Number(bytes)) },
   ...(verb === "delay" && { options: { delay: "24h" } }),
 };
-const batchItems = Math.min(1_000, Math.ceil(1_000_000 / Number(bytes)));
+const itemsPerCall = Math.min(1_000, Math.ceil(1_000_000 / Number(bytes)));
 /** A sidecar may refuse for a moment, until it has collected its garbage. */
-const maxRefusedBatches = 3;
+const maxRefusedCalls = 3;
 
-async function addBatch(demand: string, length: number): Promise<readonly Entry[]> {
+async function addMany(demand: string, length: number): Promise<readonly Entry[]> {
   const items = Array.from({ length }, () => item);
-  const path = `/v1/demands/${demand}/items/batch`;
+  const path = `/v1/demands/${demand}/items/bulk`;
   const { status, body } = await call({ method: "POST", path, body: { items } });
   return status === 200 ? body.items : [{ problem: body }];
 }
 
 async function add(demand: string): Promise<void> {
-  for (let left = Number(count), refusedBatches = 0; left > 0; ) {
-    const entries = await addBatch(demand, Math.min(left, batchItems));
+  for (let left = Number(count), refusedCalls = 0; left > 0; ) {
+    const entries = await addMany(demand, Math.min(left, itemsPerCall));
     const tickets = entries.flatMap(({ ticket }) => ticket ?? []);
     process.stdout.write(tickets.map((it) => `${it}\n`).join(""));
     left -= tickets.length;
     const problem = entries.find((it) => it.problem !== undefined)?.problem;
-    refusedBatches = problem === undefined ? 0 : refusedBatches + 1;
-    if (refusedBatches === maxRefusedBatches) {
+    refusedCalls = problem === undefined ? 0 : refusedCalls + 1;
+    if (refusedCalls === maxRefusedCalls) {
       process.stdout.write(`refused: ${problem?.code} ${problem?.detail}\n`);
       return;
     }

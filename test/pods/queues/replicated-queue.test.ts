@@ -344,14 +344,14 @@ describe("without standbys", () => {
     await expectCleanEnd(warned);
   });
 
-  test("a Job that is the only producer adds 300 items and gets their results", async () => {
+  test("a Kubernetes Job that is the only producer adds 300 items and gets their results", async () => {
     const [warned, { term }] = [await warnings(), await readStatus(small)];
     const program = { run: ["items.ts", "finish", String(items)], labels: ends.asks };
     const spec = { backoffLimit: 0, template: podTemplate({ ...program, restartPolicy: "Never" }) };
     const fromMs = Date.now();
     apply(small, [{ apiVersion: "batch/v1", kind: "Job", metadata: { name: "once" }, spec }]);
     await run("wait", "job/once", "--for=condition=Complete", "--timeout=170s");
-    process.stdout.write(`a Job with ${items} items: ${Date.now() - fromMs} ms\n`);
+    process.stdout.write(`a Kubernetes Job with ${items} items: ${Date.now() - fromMs} ms\n`);
     expect(JSON.parse(await run("logs", "job/once", "-c", "app-0"))).toEqual({ done: items });
     await expectCleanEnd(warned, term?.queueId);
   });

@@ -146,14 +146,14 @@ export class Promises {
     this.#awaited.set(caller, (this.#awaited.get(caller) ?? new Set<string>()).add(ticket));
   }
 
-  outcomeArrived(caller: Caller, ticket: string, item: ItemInfo | undefined): void {
+  outcomeArrived(caller: Caller, ticket: string, info: ItemInfo | undefined): void {
     this.#awaited.get(caller)?.delete(ticket);
     const job = this.jobs.findLast((it) => it.ticket === ticket);
     if (job === undefined) return;
-    if (item?.state !== "done" && this.#mayHaveFailed(job)) return;
+    if (info?.state !== "done" && this.#mayHaveFailed(job)) return;
     // Retention may have dropped the outcome of a job that is done.
     this.#expect(job.isDone, "item-lost", job, "has ended, but no worker did it");
-    const { state = "done", failed = 0 } = item ?? {};
+    const { state = "done", failed = 0 } = info ?? {};
     this.#expect(state === "done", "outcome", job, `ended as ${state}`);
     const isExplained = this.mayCountLapses || failed <= job.failures;
     this.#expect(isExplained, "pause-is-no-attempt", job, `has ${String(failed)} failed attempts`);

@@ -1,4 +1,7 @@
-/** A Demand whose pods are scaled in and out, down to none, replaced one by one, or run as Jobs. */
+/**
+ * A Demand whose pods are scaled in and out, down to none, replaced one by one, or run as
+ * Kubernetes Jobs.
+ */
 import type { TermDecision } from "../../../sidecar/terms/queue-term.ts";
 import { Violation } from "../work/observed.ts";
 import { maxFillMessageMs } from "./dependencies.ts";
@@ -39,13 +42,13 @@ export class ScaledDemand extends SimDemand {
     }
     const [replica] = this.#replicas();
     const step = random.pick(steps);
-    if (step === "short grace" && this.staying().every((it) => !it.isOfJob)) {
+    if (step === "short grace" && this.staying().every((it) => !it.isOfKubernetesJob)) {
       for (const pod of this.#replicas()) this.#stop(pod, 300);
       this.mayEnd = true;
     }
     if (step === "scale") this.#scale(random.pick([0, 1, 1, 2, 2, 3]));
     if (step === "only a job") this.#scale(0);
-    if (step.endsWith("job")) this.#runJob();
+    if (step.endsWith("job")) this.#runKubernetesJob();
     if (step === "replace" && replica !== undefined) {
       this.#create();
       this.#stop(replica);
@@ -54,7 +57,7 @@ export class ScaledDemand extends SimDemand {
   }
 
   #replicas(): SimPod[] {
-    return this.staying().filter((it) => !it.isOfJob);
+    return this.staying().filter((it) => !it.isOfKubernetesJob);
   }
 
   #scale(count: number): void {
@@ -86,12 +89,12 @@ export class ScaledDemand extends SimDemand {
     this.mayEnd ||= this.staying().length + this.#pending === 0 && !hasStandbys;
   }
 
-  /** A Job adds items for a while, and ends when it has all their outcomes. */
-  #runJob(): void {
+  /** A Kubernetes Job adds items for a while, and ends when it has all their outcomes. */
+  #runKubernetesJob(): void {
     const { promises, random, world } = this.dependencies;
-    const pod = this.start({ isOfJob: true });
+    const pod = this.start({ isOfKubernetesJob: true });
     this.#changedAtMs = Math.max(this.#changedAtMs, world.nowMs);
-    this.counts.jobPods += 1;
+    this.counts.kubernetesJobPods += 1;
     const wait = (): void => {
       pod.isAdding = false;
       if (!pod.isAlive) return;
@@ -116,14 +119,17 @@ export class ScaledDemand extends SimDemand {
     if (primary?.worker !== undefined && this.#replicas().length > 0) {
       throw new Violation("standby-is-last", `the standby ${primary.id} has the queue needlessly`);
     }
-    // Non-members come last, so no pod of a Job may stand before another pod.
+    // Non-members come last, so no pod of a Kubernetes Job may stand before another pod.
     const order = [this.term?.backup?.nodeId, this.term?.primary.nodeId];
     const ranked = staying.toSorted(
       (one, other) => order.indexOf(other.id) - order.indexOf(one.id),
     );
-    const job = ranked.slice(0, 2).findIndex((it) => it.isOfJob && order.includes(it.id));
-    if (job >= 0 && ranked.slice(job).some((it) => !it.isOfJob)) {
-      throw new Violation("job-is-last", `the Job ${ranked[job]?.id} has the queue needlessly`);
+    const job = ranked.slice(0, 2).findIndex((it) => it.isOfKubernetesJob && order.includes(it.id));
+    if (job >= 0 && ranked.slice(job).some((it) => !it.isOfKubernetesJob)) {
+      throw new Violation(
+        "job-is-last",
+        `the Kubernetes Job ${ranked[job]?.id} has the queue needlessly`,
+      );
     }
   }
 }

@@ -30,8 +30,8 @@ const weathers = ["rollouts", "one", "many", "one", "many"] as const;
 
 /**
  * Runs one seed in which the producers keep the queue. In every fourth they are scaled and run as
- * Jobs. One fault can then lose the queue or stop it for long, so they have many faults or none.
- * In about every third, the workers stand by.
+ * Kubernetes Jobs. One fault can then lose the queue or stop it for long, so they have many faults
+ * or none. In about every third, the workers stand by.
  */
 export function runReplicationSimulation(seed: number): SimResult<Facts<SimDemand>> {
   if (seed % 4 !== 3) return run(seed, SimDemand);

@@ -28,7 +28,7 @@ const lostNodeMs = 70_000;
 
 export class SimDemand {
   readonly counts = {
-    ...{ stops: 0, faults: 0, moves: 0, losses: 0, cleanEnds: 0, jobPods: 0 },
+    ...{ stops: 0, faults: 0, moves: 0, losses: 0, cleanEnds: 0, kubernetesJobPods: 0 },
     ...{ workerEnds: 0, standbyPrimaries: 0, recalls: 0 },
   };
   protected readonly dependencies: Dependencies;
@@ -119,7 +119,7 @@ export class SimDemand {
   protected start({
     nodeId = `p${String(this.pods.size + 1)}`,
     incarnation = 1,
-    isOfJob = false,
+    isOfKubernetesJob = false,
     isWorker = false,
   } = {}): SimPod {
     const operator = this.operator;
@@ -130,8 +130,12 @@ export class SimDemand {
     };
     const worker = isWorker ? this.#startWorker() : undefined;
     const self = { nodeId, incarnation };
-    const pod = new SimPod(self, this.dependencies, listener, { isOfJob, worker });
-    const role = isOfJob ? " as a Job" : worker ? ` with the worker ${worker.id}` : "";
+    const pod = new SimPod(self, this.dependencies, listener, { isOfKubernetesJob, worker });
+    const role = isOfKubernetesJob
+      ? " as a Kubernetes Job"
+      : worker
+        ? ` with the worker ${worker.id}`
+        : "";
     this.dependencies.world.note(() => `${nodeId} starts${role}`);
     pod.hurtUntilMs = this.#allHurtUntilMs;
     this.pods.set(nodeId, pod);
@@ -166,8 +170,8 @@ export class SimDemand {
     const { world } = this.dependencies;
     world.note(() => `${pod.id} is stopping`);
     this.counts.stops += 1;
-    // The API server does not know that a Job is about to end.
-    if (!pod.isOfJob) this.operator.list(pod, "stopping");
+    // The API server does not know that a Kubernetes Job is about to end.
+    if (!pod.isOfKubernetesJob) this.operator.list(pod, "stopping");
     pod.stop(programMs);
     pod.worker?.drain();
     world.after(graceMs, () => {

@@ -106,8 +106,8 @@ export class SimOperator {
     } else if (state === "running") {
       const { nowMs: startedAtMs } = this.#dependencies.world;
       const host = `host-${String(this.#dependencies.random.integer(1, 3))}`;
-      const { isEligible, isOfJob } = pod;
-      const entry = { ...pod.self, state, isEligible, isOfJob, startedAtMs, host };
+      const { isEligible, isOfKubernetesJob } = pod;
+      const entry = { ...pod.self, state, isEligible, isOfKubernetesJob, startedAtMs, host };
       this.#pods.set(pod.id, { pod, entry, report: undefined, isReportDue: true });
     }
     this.#setPods();

@@ -30,7 +30,7 @@ export interface PodListener {
 export class SimPod extends ConnectedPod {
   readonly engine: QueuePod;
   readonly isEligible: boolean;
-  readonly isOfJob: boolean;
+  readonly isOfKubernetesJob: boolean;
   /** Present if the pod is a worker's. Both end together. */
   readonly worker: (ChannelEnd & { drain(): void; end(): void }) | undefined;
   /** Whether a Capability selects this worker's pod. */
@@ -59,10 +59,10 @@ export class SimPod extends ConnectedPod {
     listener: PodListener,
     {
       isEligible = true,
-      isOfJob = false,
+      isOfKubernetesJob = false,
       disk,
       worker,
-    }: Partial<Pick<SimPod, "isEligible" | "isOfJob" | "worker">> & {
+    }: Partial<Pick<SimPod, "isEligible" | "isOfKubernetesJob" | "worker">> & {
       disk?: SimDisk | undefined;
     } = {},
   ) {
@@ -70,7 +70,7 @@ export class SimPod extends ConnectedPod {
     this.#dependencies = dependencies;
     this.#listener = listener;
     this.isEligible = isEligible;
-    this.isOfJob = isOfJob;
+    this.isOfKubernetesJob = isOfKubernetesJob;
     this.worker = worker;
     this.#disk = disk;
     const { calendar, schedules } = skewedSchedule(dependencies);

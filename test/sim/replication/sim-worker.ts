@@ -144,19 +144,19 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     });
   }
 
-  #work(item: PulledItem): void {
+  #work(pulled: PulledItem): void {
     const { program, promises, random, world, hasShortItems } = this.#dependencies;
-    if (program !== undefined && item.kind !== undefined) {
-      program.run(this, item);
+    if (program !== undefined && pulled.kind !== undefined) {
+      program.run(this, pulled);
       return;
     }
-    const { lease, request } = item;
+    const { lease, request } = pulled;
     const number = ((request[0] ?? 0) << 8) + (request[1] ?? 0);
     const isScheduled = number >= firstTimeNumber;
     const job = isScheduled ? promises.jobOfTime(number - firstTimeNumber) : promises.jobs[number];
     if (job === undefined) throw new Error("a worker got a request that nobody added");
     world.note(() => `${this.id} runs job ${String(job.number)}`);
-    promises.runBegan(job, item);
+    promises.runBegan(job, pulled);
     this.#running.add(lease);
     if (this.#running.size > this.#slots) {
       throw new Violation("slots", `${this.id} has more items than slots`);
@@ -179,7 +179,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
           ? ({ kind, error } as const)
           : ({ kind, result: request.slice(0, 2) } as const);
       this.act(lease, action, (reply) => {
-        promises.settled(job, item, reply.kind === "settled" ? kind : "refused");
+        promises.settled(job, pulled, reply.kind === "settled" ? kind : "refused");
       });
     });
   }

@@ -91,7 +91,7 @@ export function listSessionsRoute(
       },
     },
     handler: async (request, reply) => {
-      const { tag, values = false, limit = apiLimits.defaultPageItems, cursor } = request.query;
+      const { tag, values = false, limit = apiLimits.defaultPageSize, cursor } = request.query;
       const checked = validateIdOrTag(tag, "query.tag");
       if (!checked.ok) return sendProblem(reply, checked.refusal);
       const found = node.sessions.sessions(request.params.tier);

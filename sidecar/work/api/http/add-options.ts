@@ -1,4 +1,4 @@
-/** Parses the options of an add, from headers (one item) or from JSON (a batch). */
+/** Parses the options of an add, from headers (one item) or from JSON (a bulk add). */
 import { isUtf8 } from "node:buffer";
 import type { Socket } from "node:net";
 import { kindForm, validateKey, maxKeyLength } from "../../../../runtime/pure/item-key.ts";
@@ -118,7 +118,7 @@ export const addHeadersSchema = {
   },
 } as const;
 
-/** The schema of `options` in a batch. */
+/** The schema of `options` in a bulk add. */
 export const addOptionsSchema = {
   type: "object",
   additionalProperties: false,
@@ -138,7 +138,7 @@ export const addOptionsSchema = {
   },
 } as const;
 
-/** The options as they arrive in headers and batches. Durations are still strings. */
+/** The options as they arrive in headers and bulk adds. Durations are still strings. */
 export interface AddOptionsInput {
   readonly idempotencyKey?: string | undefined;
   readonly priority?: number | undefined;
@@ -208,7 +208,8 @@ const headerNames: Readonly<Record<Exclude<keyof AddOptionsInput, "runAt">, stri
 
 /**
  * Node returns one character for each byte of a header. curl and Go send UTF-8. `fetch` and Python
- * send Latin-1, which is hardly ever valid UTF-8. Both must give the same key as in a JSON batch.
+ * send Latin-1, which is hardly ever valid UTF-8. Both must give the same key as in a JSON bulk
+ * add.
  */
 function decodeKeyHeader(latin1: string | undefined): string | undefined {
   if (latin1 === undefined || !/[\x80-\xff]/.test(latin1)) return latin1;
@@ -216,7 +217,7 @@ function decodeKeyHeader(latin1: string | undefined): string | undefined {
   return isUtf8(bytes) ? bytes.toString("utf8") : latin1;
 }
 
-/** Parses the options of one item of a batch. Refusal: INVALID_ARGUMENT. */
+/** Parses the options of one item of a bulk add. Refusal: INVALID_ARGUMENT. */
 export function addOptionsOfJson(input: AddOptionsInput, at: string): Result<AddOptions> {
   return resolveAddOptions(input, (field) => `${at}.${field}`);
 }

@@ -315,7 +315,7 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
       },
     },
     handler: async (request, reply) => {
-      const { limit = apiLimits.defaultPageItems, cursor } = request.query;
+      const { limit = apiLimits.defaultPageSize, cursor } = request.query;
       const filter = parseFilter(request.query);
       if (!filter.ok) return sendProblem(reply, filter.refusal);
       const call = listCall(request.params.demand, { limit, filter: filter.value, cursor });

@@ -1,9 +1,9 @@
 /**
  * Settlements over HTTP: `complete`, `fail`, `reject`, `release` and `heartbeat`.
  *
- * A worker sends one to `/v1/leases/LEASE/NAME`, or many in the list `settle` of a batch or a pull.
- * An entry of that list is `{ "lease": LEASE, NAME: BODY }`, with the body that the single route
- * takes. All three ways come through `Settler`, so they check and refuse alike.
+ * A worker sends one to `/v1/leases/LEASE/NAME`, or many in the list `settle` of a bulk call or a
+ * pull. An entry of that list is `{ "lease": LEASE, NAME: BODY }`, with the body that the single
+ * route takes. All three ways come through `Settler`, so they check and refuse alike.
  *
  * Entries are independent. One that is refused, even by its schema, gets a problem in its place of
  * the response, and the others take effect. So a message that is too long for `fail` does not
@@ -154,7 +154,7 @@ export function bodyWithSettle(
 ): { readonly schema: object; readonly config: FastifyContextConfig } {
   const list = {
     type: "array",
-    maxItems: apiLimits.batchItems,
+    maxItems: apiLimits.maxBulkEntries,
     description:
       "Each entry has `lease`, and exactly one of `complete`, `fail`, `reject`, `release` and " +
       "`heartbeat`, with the body of that call.",

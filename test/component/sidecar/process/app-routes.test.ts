@@ -5,7 +5,7 @@ import { apiFixture } from "../../../support/api-fixture.ts";
 /** Every route, a path that reaches it, and the pattern that must have handled it. */
 const routes = [
   ["POST", "/v1/demands/pictures/items", "/v1/demands/:demand/items"],
-  ["POST", "/v1/demands/pictures/items/batch", "/v1/demands/:demand/items/batch"],
+  ["POST", "/v1/demands/pictures/items/bulk", "/v1/demands/:demand/items/bulk"],
   ["GET", "/v1/items/t1", "/v1/items/:ticket"],
   ["GET", "/v1/items/t1/explain", "/v1/items/:ticket/explain"],
   ["DELETE", "/v1/items/t1", "/v1/items/:ticket"],

@@ -18,7 +18,7 @@ test.each([
   expect(revisionOf(podOf("77c4"))).not.toBe(revisionOf(podOf("5d9f")));
 });
 
-test("ReplicaSets with similar names are different workloads, and a Job is none", () => {
+test("ReplicaSets with similar names are different workloads, and a Kubernetes Job is none", () => {
   const of = (app: string) => workloadOf(pod("ReplicaSet", `shop-${app}`, { app }));
   expect(of("web")).not.toBe(of("worker"));
   expect(workloadOf(pod("Job", "migrate"))).toBeUndefined();

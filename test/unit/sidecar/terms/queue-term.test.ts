@@ -100,7 +100,7 @@ describe("when primary and backup have terminated", () => {
     expect(review(pods, { waitedMs: reportsWaitMs })?.cause).toBe("empty");
   });
 
-  test("an ineligible pod, such as a Job's, is never chosen", () => {
+  test("an ineligible pod, such as a Kubernetes Job's, is never chosen", () => {
     expect(review([...pairEnded, pod("c", { isEligible: false })])).toBeUndefined();
   });
 

@@ -99,9 +99,12 @@ test("a term request cannot add an ineligible pod", () => {
   expect(grants(a, c, "a")).toBe(true);
 });
 
-test("the pod of a Job is named only for a newer replica, or if there is no other pod", () => {
+test("the pod of a Kubernetes Job is named only for a newer replica, or if there is no other pod", () => {
   const named = (tick: number, pods: readonly DemandPod[]) => {
-    const authority = authorityOf([pod("job", { isOfJob: true, startedAtMs: 9 }), ...pods]);
+    const authority = authorityOf([
+      pod("job", { isOfKubernetesJob: true, startedAtMs: 9 }),
+      ...pods,
+    ]);
     authority.heard(member("job"), { report: { ...report, replica: { primarySince: 5, tick } } });
     authority.heard(c, { report: { ...report, replica: { primarySince: 5, tick: 1 } } });
     return authority.decide(0, 200)?.term.primary.nodeId;

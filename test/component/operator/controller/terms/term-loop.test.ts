@@ -88,13 +88,13 @@ const written = (words: string) =>
   rig.server.requests.filter((it) => JSON.stringify(it.body ?? "").includes(words));
 const termWrites = /PATCH .*fieldManager=spillway-demand-term/;
 
-test("the pod of a Job gets the queue if it is the only one, and hears of a starting pod", async () => {
+test("the pod of a Kubernetes Job gets the queue if it is the only one, and hears of a starting pod", async () => {
   const job = putPod("job", { ownerReferences: [{ kind: "Job", name: "job" }] });
   putDemand();
   await rig.lead();
   says(job, {});
   await noticed(1);
-  expect(lastNotice()?.pods).toMatchObject([{ nodeId: job.uid, isOfJob: true }]);
+  expect(lastNotice()?.pods).toMatchObject([{ nodeId: job.uid, isOfKubernetesJob: true }]);
   expect(lastNotice()?.isPodStarting).toBeUndefined();
   const pending = { ...shopPod("web"), status: { phase: "Pending" } };
   rig.server.put(shopPaths.pods, pending);

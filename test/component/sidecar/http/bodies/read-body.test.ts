@@ -75,13 +75,13 @@ test("a client that disconnects in the middle of its body frees the budget", asy
 
 const gzip = { "content-encoding": "gzip" };
 
-test("gzip is inflated for an item, a batch, a pull and a session", async () => {
+test("gzip is inflated for an item, a bulk add, a pull and a session", async () => {
   const { add, socketPath } = await sidecar();
   const headers = { ...gzip, "content-type": "application/json" };
   const send = (method: string, to: string, body: string) =>
     socketCall(socketPath, { method, path: to, headers, body: gzipSync(body) });
   expect((await add(gzipSync(jobOf(2 * mebibyte)), gzip)).status).toBe(202);
-  await send("POST", `${path}/batch`, `{"items":[{"request":${jobOf(2)}}]}`);
+  await send("POST", `${path}/bulk`, `{"items":[{"request":${jobOf(2)}}]}`);
   const pulled = await send("POST", "/v1/capabilities/resizer/pull", '{"max":2}');
   const { items } = JSON.parse(pulled.text) as { items: { request: { url: string } }[] };
   expect(items.map(({ request }) => request.url.length)).toEqual([2 * mebibyte, 2]);

@@ -114,7 +114,7 @@ describe("unknown routes", () => {
     ["POST", "/v1/leases/l/steal"],
     ["HEAD", "/v1/demands"],
     ["GET", "/v1/demands/pictures/"],
-    ["GET", "/v1/demands/pictures/items/batch"],
+    ["GET", "/v1/demands/pictures/items/bulk"],
   ] as const)("%s %s returns 404 as application/problem+json", async (method, url) => {
     const { app } = await apiFixture();
     const answer = await app.inject({ method, url });

@@ -167,7 +167,7 @@ test("a blocked port is the only problem of the workers that it keeps from a que
   expect(problemsOf("NoPrimary")).toContain("NOT_DELIVERING");
 });
 
-test("a finished Job, its Demand and its idle workers are not reported as problems", () => {
+test("a finished Kubernetes Job, its Demand and its idle workers are not reported as problems", () => {
   const idle = { name: "thumber", running: 0, slots: 1, demands: [], notDelivering: "no Demand" };
   const { request, response } = demandManifest().spec.contract;
   const codes = (status: Pod["status"]) => {

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { parseBatchBody } from "../../../../../sidecar/http/bodies/json-body.ts";
+import { parseBulkAddBody } from "../../../../../sidecar/http/bodies/json-body.ts";
 
 test("the requests of a batch are preserved byte for byte", () => {
   const request = '{"id":18446744073709551615,"request":0,"items":[{"request":"]}"}]}';
   const body = `{"items":[{"options":{"priority":0},"request":${request}},{"request":0},{},7]}`;
-  expect(parseBatchBody(Buffer.from(body))).toEqual({
+  expect(parseBulkAddBody(Buffer.from(body))).toEqual({
     items: [
       { options: { priority: 0 }, request: Buffer.from(request) },
       { request: Buffer.from("0") },
@@ -21,13 +21,13 @@ test("the requests of a batch may have as many values together as one payload", 
     const item = `{"request":[${"0,".repeat(values / 2)}0]}`;
     return Buffer.from(`{"items":[${item},${item}]}`);
   };
-  expect(parseBatchBody(batchOf(1_999_992))).toHaveProperty("items.length", 2);
-  expect(() => parseBatchBody(batchOf(2_000_000))).toThrow(/2000008 values.* 2000000/);
+  expect(parseBulkAddBody(batchOf(1_999_992))).toHaveProperty("items.length", 2);
+  expect(() => parseBulkAddBody(batchOf(2_000_000))).toThrow(/2000008 values.* 2000000/);
 });
 
 test.each(['{"items":[{"request":{]}', '{"items":[]} x'])(
   "the malformed batch %s is refused",
   (body) => {
-    expect(() => parseBatchBody(Buffer.from(body))).toThrow(/JSON/);
+    expect(() => parseBulkAddBody(Buffer.from(body))).toThrow(/JSON/);
   },
 );

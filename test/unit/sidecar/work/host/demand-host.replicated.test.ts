@@ -183,9 +183,9 @@ describe("a pod that stops", () => {
     expect(await pods.value(adder.work.item(ticket))).toMatchObject({ state: "ready" });
   });
 
-  test("as a Job, exits as soon as its adds are acknowledged", async () => {
+  test("as a Kubernetes Job, exits as soon as its adds are acknowledged", async () => {
     const pods = await ReplicatedPods.start(2);
-    const job = await pods.startPod("web-2", { isJob: true });
+    const job = await pods.startPod("web-2", { isOfKubernetesJob: true });
     const added = job.work.add("echo", noBytes, {});
     expect(await pods.stop(job)).toBeLessThan(1_000);
     expect((await pods.value(added)).ticket).toBe(await pods.work());

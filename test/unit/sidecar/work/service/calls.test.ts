@@ -35,7 +35,7 @@ async function start() {
       { name: "secret", durability },
     ],
   });
-  const producer = await pods.startPod("web-1", { isJob: true });
+  const producer = await pods.startPod("web-1", { isOfKubernetesJob: true });
   await pods.cluster.time.elapse(2_000);
   return { pods, standby, producer, ticket: await pods.add(producer) };
 }

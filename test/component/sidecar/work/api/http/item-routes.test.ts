@@ -92,21 +92,24 @@ describe("POST items", () => {
     ["müller", "latin1"],
     ["東".repeat(256), "utf8"],
     ["😀".repeat(256), "utf8"],
-  ] as const)("treats the key %.6s in %s as the same key as in a batch", async (key, encoding) => {
-    const fixture = await apiFixture();
-    const options = { idempotencyKey: key, orderingKey: key, fairnessKey: key };
-    const header = Buffer.from(key, encoding).toString("latin1");
-    const names = ["idempotency-key", "spillway-ordering-key", "spillway-fairness-key"];
-    await add(fixture, {
-      body: {},
-      headers: Object.fromEntries(names.map((name) => [name, header])),
-    });
-    expect(fixture.node.optionsOf("t1")).toMatchObject(options);
-    const payload = { items: [{ request: {}, options }] };
-    const url = "/v1/demands/pictures/items/batch";
-    const batch = await fixture.app.inject({ method: "POST", url, payload });
-    expect(batch.json()).toMatchObject({ items: [{ ticket: "t1" }] });
-  });
+  ] as const)(
+    "treats the key %.6s in %s as the same key as in a bulk add",
+    async (key, encoding) => {
+      const fixture = await apiFixture();
+      const options = { idempotencyKey: key, orderingKey: key, fairnessKey: key };
+      const header = Buffer.from(key, encoding).toString("latin1");
+      const names = ["idempotency-key", "spillway-ordering-key", "spillway-fairness-key"];
+      await add(fixture, {
+        body: {},
+        headers: Object.fromEntries(names.map((name) => [name, header])),
+      });
+      expect(fixture.node.optionsOf("t1")).toMatchObject(options);
+      const payload = { items: [{ request: {}, options }] };
+      const url = "/v1/demands/pictures/items/bulk";
+      const bulk = await fixture.app.inject({ method: "POST", url, payload });
+      expect(bulk.json()).toMatchObject({ items: [{ ticket: "t1" }] });
+    },
+  );
 
   test("drops a malformed trace context, as the standard requires", async () => {
     const fixture = await apiFixture();
@@ -362,8 +365,8 @@ describe("DELETE items", () => {
   });
 });
 
-describe("a batch add", () => {
-  const url = `${items}/batch`;
+describe("a bulk add", () => {
+  const url = `${items}/bulk`;
 
   test("returns one entry for each item, in order: a ticket or a problem", async () => {
     const fixture = await apiFixture();
@@ -430,7 +433,7 @@ test("a large integer keeps all its digits from the add to the result", async ()
     return app.inject({ method: "POST", url, headers, payload });
   };
   await post(items, `{"order":${id}}`);
-  await post(`${items}/batch`, `{"items":[{"request":{"order":${id}}}]}`);
+  await post(`${items}/bulk`, `{"items":[{"request":{"order":${id}}}]}`);
   const pulled = await post("/v1/capabilities/resizer/pull", '{"max":2}');
   const leases: { lease: string; request: unknown }[] = pulled.json().items;
   expect(leases.map(({ request }) => request)).toEqual([{ order: id }, { order: id }]);
@@ -512,7 +515,7 @@ describe("kinds and restarts", () => {
     await add(fixture, { headers: { ...headers, "spillway-unique-key": "a" } });
     const options = { kind: "resize", maxAttempts: 3, uniqueKey: "a" };
     const payload = { items: [{ request: {}, options: { ...options, ifExists: "keep" } }] };
-    await fixture.app.inject({ method: "POST", url: `${items}/batch`, payload });
+    await fixture.app.inject({ method: "POST", url: `${items}/bulk`, payload });
     for (const ticket of ["t1", "t2"]) {
       expect(fixture.node.optionsOf(ticket)).toMatchObject({ ...options, keepExisting: true });
     }

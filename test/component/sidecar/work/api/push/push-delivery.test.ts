@@ -96,7 +96,7 @@ function deliverTo(
   return { node, delivery, metrics, budget };
 }
 
-const job = new Uint8Array([0x0a, 1, 0x61, 0x10, 7]);
+const encoded = new Uint8Array([0x0a, 1, 0x61, 0x10, 7]);
 
 describe("a delivery", () => {
   test("posts the request as JSON with its metadata, and completes with the response", async () => {
@@ -107,7 +107,7 @@ describe("a delivery", () => {
     });
     const { node, metrics } = deliverTo(app.port);
     const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
-    await node.add("pictures", job, { traceparent, deadlineMs: 90_000 });
+    await node.add("pictures", encoded, { traceparent, deadlineMs: 90_000 });
     await eventually(() => node.demands()[0]?.counts.done === 1);
     expect(seen).toHaveLength(1);
     expect(seen[0]).toMatchObject({ url: "/work", body: '{"url":"a","width":7}' });
@@ -144,7 +144,7 @@ describe("a delivery", () => {
       if (!body.includes('"a"')) response.end();
     });
     const { node } = deliverTo(app.port, { concurrency: 2 });
-    await node.add("pictures", job, {});
+    await node.add("pictures", encoded, {});
     const promisesAfter = async (count: number): Promise<number> => {
       const total = node.settled.length + count;
       for (let added = 0; added < count; added++) await node.add("pictures", new Uint8Array(), {});
@@ -183,7 +183,7 @@ describe("a delivery", () => {
       else response.end();
     });
     const { node } = deliverTo(app.port);
-    await node.add("pictures", job, {});
+    await node.add("pictures", encoded, {});
     await eventually(() => node.demands()[0]?.counts.done === 1);
     expect(node.settled[0]?.verb).toMatchObject({
       kind: "fail",
@@ -201,7 +201,7 @@ describe("a delivery", () => {
       setImmediate(() => request.socket.destroy());
     });
     const { node } = deliverTo(app.port);
-    await node.add("pictures", job, {});
+    await node.add("pictures", encoded, {});
     await eventually(() => node.demands()[0]?.counts.done === 1);
     expect(node.settled[0]?.verb).toMatchObject({
       kind: "fail",
@@ -214,7 +214,7 @@ describe("a delivery", () => {
       response.writeHead(101, { upgrade: "websocket", connection: "upgrade" }).flushHeaders();
     });
     const { node } = deliverTo(app.port);
-    await node.add("pictures", job, {});
+    await node.add("pictures", encoded, {});
     await eventually(() => node.settled[0]);
     expect(node.settled[0]?.verb).toMatchObject({ error: { code: "CONNECTION_LOST" } });
   });
@@ -226,7 +226,7 @@ describe("a delivery", () => {
       request.socket.on("close", () => (cut = true));
     });
     const { node } = deliverTo(app.port);
-    await node.add("pictures", job, {});
+    await node.add("pictures", encoded, {});
     // Not before the application has it: a connection that was never made is not seen to close.
     await eventually(() => cut === false);
     await node.cancel("t1");
@@ -243,7 +243,7 @@ describe("a delivery", () => {
     });
     const { node } = deliverTo(app.port);
     node.slots = 1;
-    await node.add("pictures", job, {});
+    await node.add("pictures", encoded, {});
     await node.add("pictures", new Uint8Array([0x10, 8]), {});
     await eventually(() => bodies.length === 1);
     await node.cancel("t1");
@@ -255,7 +255,7 @@ describe("a delivery", () => {
     const open: ServerResponse[] = [];
     const app = await application((_request, response) => void open.push(response));
     const { node, delivery } = deliverTo(app.port, { concurrency: 3 });
-    for (let n = 0; n < 5; n++) await node.add("pictures", job, {});
+    for (let n = 0; n < 5; n++) await node.add("pictures", encoded, {});
     await eventually(() => open.length === 3);
     expect(node.demands()[0]?.counts).toMatchObject({ leased: 3, ready: 2 });
     expect(delivery.runningCount).toBe(3);
@@ -299,7 +299,7 @@ describe("the memory budget", () => {
     await new Promise<void>((resolve) => void app.listen(0, "127.0.0.1", resolve));
     onTestFinished(() => void app.close());
     const { node } = deliverTo((app.address() as AddressInfo).port, { concurrency: 12 });
-    for (let n = 0; n < 5; n++) await node.add("pictures", n === 0 ? job : large, {});
+    for (let n = 0; n < 5; n++) await node.add("pictures", n === 0 ? encoded : large, {});
     await eventually(() => exchanges.length === 5);
     exchanges[0]?.[1].setHeader("content-type", "application/json").end("{}".padStart(8 * 2 ** 20));
     await eventually(() => node.demands()[0]?.counts.done === 1);
@@ -348,7 +348,7 @@ describe("the memory budget", () => {
       response.end('{"width":7}');
     });
     const { node, budget } = deliverTo(app.port, { concurrency: 10 });
-    for (let n = 0; n < 10; n++) await node.add("pictures", job, {});
+    for (let n = 0; n < 10; n++) await node.add("pictures", encoded, {});
     let most = 0;
     await eventually(() => {
       most = Math.max(most, budget.responses.usedBytes);
@@ -369,7 +369,7 @@ describe("the application's readiness", () => {
     await reserved.stop();
     const { node, metrics } = deliverTo(reserved.port);
     expect(node.notReadyReasons).toMatchObject([{ kind: "notReady", port: reserved.port }]);
-    await node.add("pictures", job, {});
+    await node.add("pictures", encoded, {});
     const notListening = { kind: "notListening", port: reserved.port };
     await eventually(() => expect(node.notReadyReasons.at(-1)).toMatchObject(notListening));
     expect(node.waitingPulls).toBe(0);
@@ -387,7 +387,7 @@ describe("the application's readiness", () => {
       response.end();
     });
     const { node } = deliverTo(app.port, { readyPath: "/ready" });
-    await node.add("pictures", job, {});
+    await node.add("pictures", encoded, {});
     await eventually(() => notReadyReasonOf(node)?.includes("/ready answers 503"));
     expect(node.demands()[0]?.counts.ready).toBe(1);
     ready = true;
@@ -399,7 +399,7 @@ describe("the application's readiness", () => {
     const { node } = deliverTo(app.port);
     await eventually(() => node.waitingPulls === 1);
     await app.stop();
-    await node.add("pictures", job, {});
+    await node.add("pictures", encoded, {});
     await eventually(() => notReadyReasonOf(node) !== undefined);
     expect(node.settled[0]?.verb).toMatchObject({ kind: "release" });
     await eventually(() => node.waitingPulls === 0);
@@ -419,7 +419,7 @@ describe("a path that the application does not have", () => {
         response.writeHead(routed && !body.includes('"bad"') ? 204 : status).end();
       });
       const { node } = deliverTo(app.port, { concurrency: 4 });
-      for (let added = 0; added < 20; added++) await node.add("pictures", job, {});
+      for (let added = 0; added < 20; added++) await node.add("pictures", encoded, {});
       const told = `POST /work on port ${String(app.port)} answers ${String(status)}`;
       await eventually(() => notReadyReasonOf(node)?.includes(told));
       await eventually(() => calls > 5);
@@ -442,7 +442,7 @@ describe("items that get 404 from a new worker", () => {
     });
     const { node } = deliverTo(app.port, { concurrency: 4 });
     for (let added = 0; added < 300; added++) await node.add("pictures", bad, {});
-    await node.add("pictures", job, {});
+    await node.add("pictures", encoded, {});
     await eventually(() => node.demands()[0]?.counts.done === 1);
     await eventually(() => (node.demands()[0]?.counts.dead ?? 0) > 0);
   });
@@ -465,7 +465,7 @@ test("nothing is posted to another user's program, and the not-ready reason expl
     response.end();
   });
   const { node } = deliverTo(app.port, { isTrusted: async () => false });
-  await node.add("pictures", job, {});
+  await node.add("pictures", encoded, {});
   await eventually(() =>
     notReadyReasonOf(node)?.includes("a program of another user listens on port"),
   );
@@ -486,8 +486,8 @@ describe("closing push delivery", () => {
     const open: ServerResponse[] = [];
     const app = await application((_request, response) => void open.push(response));
     const { node, delivery } = deliverTo(app.port);
-    await node.add("pictures", job, {});
-    await node.add("pictures", job, {});
+    await node.add("pictures", encoded, {});
+    await node.add("pictures", encoded, {});
     await eventually(() => open.length === 1);
     expect(node.presences.size).toBe(1);
     const closed = delivery.close(5_000);
@@ -501,7 +501,7 @@ describe("closing push delivery", () => {
     let cut = false;
     const app = await application((request) => void request.socket.on("close", () => (cut = true)));
     const { node, delivery } = deliverTo(app.port);
-    await node.add("pictures", job, {});
+    await node.add("pictures", encoded, {});
     await eventually(() => delivery.runningCount === 1);
     await delivery.close(10);
     expect(node.settled[0]?.verb).toMatchObject({ kind: "release" });

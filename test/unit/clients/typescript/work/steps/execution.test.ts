@@ -95,7 +95,8 @@ describe("a suspension", () => {
           await Promise.all([query, sleep(`sleep ${round}`, 1)]);
         }
       };
-      const middleware: Middleware<unknown, unknown> = (_item, _job, next) => withConnection(next);
+      const middleware: Middleware<unknown, unknown> = (_request, _job, next) =>
+        withConnection(next);
       const app = await start(work, where === "a step" ? {} : { middleware });
       await app.environment.advance(100);
       expect([free, app.deliveries.length, await app.status()]).toMatchObject([
@@ -403,7 +404,7 @@ describe("a failure that ends the function", () => {
       ({ step }) => step("a", () => step("inner", () => Promise.reject(original))),
       undefined,
       {
-        middleware: (_item, _job, next) =>
+        middleware: (_request, _job, next) =>
           next().catch((it: Error) => (seen.push(it), Promise.reject(it))),
       },
     );

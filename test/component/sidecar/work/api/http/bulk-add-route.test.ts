@@ -9,10 +9,10 @@ import { FakeTime } from "../../../../../support/fake-time.ts";
 import { ReplicatedPods } from "../../../../../support/replicated-pods.ts";
 import { temporaryFolder } from "../../../../../support/temporary-folder.ts";
 
-const url = "/v1/demands/echo/items/batch";
+const url = "/v1/demands/echo/items/bulk";
 
 /** The priority of each entry is the last digit of its index. */
-function batchOf(sizesBytes: readonly number[]) {
+function bodyOf(sizesBytes: readonly number[]) {
   const items = sizesBytes.map((sizeBytes, index) => ({
     request: { body: Buffer.alloc(sizeBytes).toString("base64") },
     options: { priority: index % 10 },
@@ -58,26 +58,26 @@ async function rig(queue: object = {}) {
   };
 }
 
-test("a batch starts its adds before the first is replicated, and they stay in order", async () => {
+test("a bulk add starts its adds before the first is replicated, and they stay in order", async () => {
   const { post, signals, until, queued } = await rig();
-  const response = post(batchOf(small(600)));
-  await eventually(() => signals.length === apiLimits.batchWindowAdds);
+  const response = post(bodyOf(small(600)));
+  await eventually(() => signals.length === apiLimits.bulkWindowAdds);
   const entries = await until(response);
   expect(entries.map((it) => it.ticket)).toEqual((await queued()).map((it) => it.ticket));
   expect((await queued()).map((it) => it.priority)).toEqual(entries.map((_, index) => index % 10));
 });
 
-test("batches share one window, so many at once stay within the forwarder's limit", async () => {
+test("bulk adds share one window, so many at once stay within the forwarder's limit", async () => {
   const { post, signals, until } = await rig({ maxItems: 20_000 });
-  const responses = Promise.all(small(40).map(() => post(batchOf(small(250)))));
-  await eventually(() => signals.length === apiLimits.batchWindowAdds + 39);
+  const responses = Promise.all(small(40).map(() => post(bodyOf(small(250)))));
+  await eventually(() => signals.length === apiLimits.bulkWindowAdds + 39);
   const entries = (await until(responses)).flat();
   expect(entries.filter((it) => it.ticket !== undefined)).toHaveLength(10_000);
 });
 
 test("the window counts bytes, and an entry that is larger goes alone", async () => {
   const { post, signals, until } = await rig();
-  const response = post(batchOf([300_000, 300_000, 300_000, 900_000, 1]));
+  const response = post(bodyOf([300_000, 300_000, 300_000, 900_000, 1]));
   await eventually(() => signals.length === 2);
   expect((await until(response)).map((it) => it.problem)).toEqual(Array(5).fill(undefined));
 });
@@ -92,7 +92,7 @@ test("each refusal stands at the index of its entry", async () => {
 
 test("entries wait for capacity in order, and time out only if the queue stands still", async () => {
   const { post, signals, timers, ...queue } = await rig({ maxItems: 1, overflow: "wait" });
-  const response = post(batchOf(small(5)));
+  const response = post(bodyOf(small(5)));
   await eventually(() => signals.length === 5);
   await queue.run();
   for (const priority of [1, 2, 3]) {
@@ -111,12 +111,12 @@ test("a disconnect withdraws the waiting entries, and none overtakes an earlier 
   await app.listen({ path: socketPath });
   const headers = { "content-type": "application/json" };
   const call = request({ socketPath, path: url, method: "POST", headers });
-  call.on("error", () => undefined).end(JSON.stringify(batchOf([60_000, 60_000, ...small(400)])));
-  await eventually(() => run().then(() => signals.length === apiLimits.batchWindowAdds + 1));
+  call.on("error", () => undefined).end(JSON.stringify(bodyOf([60_000, 60_000, ...small(400)])));
+  await eventually(() => run().then(() => signals.length === apiLimits.bulkWindowAdds + 1));
   await run();
   call.destroy();
   await eventually(() => signals.at(-1)?.aborted === true);
   await run();
   expect(await queued()).toMatchObject([{ priority: 0 }]);
-  expect(signals).toHaveLength(apiLimits.batchWindowAdds + 1);
+  expect(signals).toHaveLength(apiLimits.bulkWindowAdds + 1);
 });

@@ -20,8 +20,8 @@ import { closedObject, nameSchema } from "../../../http/bodies/schemas.ts";
 import type { Result } from "../../../refusals/refusal.ts";
 import { itemStateSchema } from "./item-schemas.ts";
 
-interface BatchEntry {
-  /** The unparsed JSON, as `parseBatchBody` leaves it. */
+interface BulkEntry {
+  /** The unparsed JSON, as `parseBulkAddBody` leaves it. */
   readonly request: Uint8Array;
   readonly options?: AddOptionsInput;
 }
@@ -34,8 +34,8 @@ interface Added {
 type EntryResponse = Added | { readonly problem: ProblemBody };
 
 /**
- * The adds in flight of all batches of one Demand. They share it, because a window for each batch
- * would let a few of them exceed the queue's limits on pending adds, and be refused.
+ * The adds in flight of all bulk adds of one Demand. They share it, because a window for each bulk
+ * add would let a few of them exceed the queue's limits on pending adds, and be refused.
  */
 interface Window {
   adds: number;
@@ -55,15 +55,15 @@ interface PendingEntry {
 }
 
 /** Adds up to 1,000 items in order, and responds with a ticket or a problem for each. */
-export function batchRoute(app: FastifyInstance, context: WorkContext): void {
+export function bulkAddRoute(app: FastifyInstance, context: WorkContext): void {
   const windows = new Map<string, Window>();
-  app.route<{ Params: { demand: string }; Body: { items: readonly BatchEntry[] } }>({
+  app.route<{ Params: { demand: string }; Body: { items: readonly BulkEntry[] } }>({
     method: "POST",
-    url: "/v1/demands/:demand/items/batch",
+    url: "/v1/demands/:demand/items/bulk",
     bodyLimit: apiLimits.jsonBodyBytes,
     schema: {
       tags: ["Work, producer side"],
-      operationId: "addItems",
+      operationId: "addJobs",
       summary: "Adds several items, in order. Each gets its own ticket or error.",
       params: closedObject({ demand: nameSchema }, ["demand"]),
       body: closedObject(
@@ -71,7 +71,7 @@ export function batchRoute(app: FastifyInstance, context: WorkContext): void {
           items: {
             type: "array",
             minItems: 1,
-            maxItems: apiLimits.batchItems,
+            maxItems: apiLimits.maxBulkEntries,
             items: closedObject(
               { request: { description: "The request message." }, options: addOptionsSchema },
               ["request"],
@@ -115,14 +115,14 @@ export function batchRoute(app: FastifyInstance, context: WorkContext): void {
 
 /**
  * Starts the adds in order without waiting for their replies, so that one round trip to the backup
- * commits many. The queue accepts them in that order, also if they wait for capacity. A batch
+ * commits many. The queue accepts them in that order, also if they wait for capacity. A bulk add
  * always has one add in flight, and more while they fit into the window.
  */
 async function addEntries(
   context: WorkContext,
   reply: FastifyReply,
   target: Target,
-  entries: readonly BatchEntry[],
+  entries: readonly BulkEntry[],
 ): Promise<EntryResponse[]> {
   const items: EntryResponse[] = [];
   const pending: PendingEntry[] = [];
@@ -132,7 +132,8 @@ async function addEntries(
     // The newest goes first. Otherwise a small add could overtake a large one that was withdrawn.
     for (const { wait } of pending.toReversed()) wait.abort();
   });
-  // An entry's timeout starts when it is the oldest, so a queue that moves takes the whole batch.
+  // An entry's timeout starts when it is the oldest, so a queue that moves takes the whole bulk
+  // add.
   const finish = async ({ wait, added }: PendingEntry): Promise<void> => {
     const result = await addWithTimeout(context, reply.request.socket, wait, () => added);
     pending.shift();
@@ -149,14 +150,14 @@ async function addEntries(
   return items;
 }
 
-function fits({ adds, bytes }: Window, { request }: BatchEntry): boolean {
-  return adds < apiLimits.batchWindowAdds && bytes + request.length <= apiLimits.batchWindowBytes;
+function fits({ adds, bytes }: Window, { request }: BulkEntry): boolean {
+  return adds < apiLimits.bulkWindowAdds && bytes + request.length <= apiLimits.bulkWindowBytes;
 }
 
 function addEntry(
   { node }: WorkContext,
   { demand, codec, window }: Target,
-  entry: BatchEntry & { readonly index: number },
+  entry: BulkEntry & { readonly index: number },
   signal: AbortSignal,
 ): PendingEntry["added"] {
   const at = `items[${String(entry.index)}]`;
